@@ -71,6 +71,7 @@ struct Inner {
     summary: RecordObservation,
     mutex: MutexObservation,
     forwarding: UploadObservation,
+    step_file_bytes: Option<u64>,
     deleted_objects: HashSet<String>,
     deletion_problems: BTreeMap<String, String>,
     settled_notifications: Vec<String>,
@@ -181,6 +182,11 @@ impl RunCache {
     /// Stores the reason if the object store has lost records.
     pub fn set_record_problem(&self, problem: Option<String>) {
         self.0.lock().forwarding.failure = problem;
+    }
+
+    /// Replaces the size of the logs and artifacts in the object store, and returns the previous one. `None` means that it is unknown.
+    pub fn replace_step_file_bytes(&self, bytes: Option<u64>) -> Option<u64> {
+        std::mem::replace(&mut self.0.lock().step_file_bytes, bytes)
     }
 
     /// Returns the spec that the template resolved to in this run attempt, if it is cached.

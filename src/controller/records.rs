@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use chrono::SubsecRound;
+use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::{
@@ -32,6 +33,8 @@ use soak_plan::{RecordObservation, Validation};
 /// Maximum time for which an uploaded record waits for the logs and artifacts that it lists. The upload is retried
 /// afterwards.
 const ATTACHMENT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum time for which the deletion of old logs and artifacts delays the next section.
+const DELETION_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Validates the spec with server-side dry runs, unless the same spec and service account were validated recently. If
 /// the spec is valid, stores the provenance of the run.
@@ -114,8 +117,32 @@ pub async fn store_record(task_ctx: &TaskContext) -> TaskResult {
     };
     if let (Some(objects), Some(_)) = (&objects, observation.digest()) {
         check_first_record(task_ctx, objects).await;
+        limit_step_files(task_ctx, objects, Some(key.into())).await;
     }
     task_result(observation, |observation| TaskOutput::Record(key, observation))
+}
+
+/// Deletes the logs and artifacts that exceed `maxBytesPerRun`. While the size of the earlier files is known and there is enough space, only
+/// the files of the section `added` are listed. After a failure, the next call continues the deletion.
+async fn limit_step_files(task_ctx: &TaskContext, objects: &ObjectStoreClient, added: Option<RecordPart>) {
+    let limit = task_ctx.run.spec.results.object_store.as_ref().and_then(|store| store.max_bytes_per_run);
+    let (Some(limit), Some(status)) = (limit, &task_ctx.run.status) else { return };
+    let run = run_ref(task_ctx, status);
+    let cache = task_ctx.ctx.caches.get(&run.uid);
+    let remaining = async {
+        if let Some((earlier, part)) = cache.replace_step_file_bytes(None).zip(added) {
+            let bytes = earlier.saturating_add(objects.step_file_bytes(&run, part).await?);
+            if bytes <= limit {
+                return Ok(bytes);
+            }
+        }
+        objects.limit_step_files(&run, limit).await
+    };
+    match timeout(DELETION_TIMEOUT, remaining).await {
+        Ok(Ok(bytes)) => _ = cache.replace_step_file_bytes(Some(bytes)),
+        Ok(Err(error)) => warn!(%error, "failed to delete old logs and artifacts"),
+        Err(error) => warn!(%error, "failed to delete old logs and artifacts"),
+    }
 }
 
 /// Detects early that the object store loses records. Lifecycle rules delete the oldest record first, and an unmounted
@@ -188,6 +215,7 @@ async fn forward_record(
             let cache = task_ctx.ctx.caches.get(run.uid.as_str());
             cache.streams().wait_until_stored(run.attempt, *record, ATTACHMENT_TIMEOUT).await?;
             cache.artifacts().wait_until_stored(run.attempt, *record, ATTACHMENT_TIMEOUT).await?;
+            cache.replace_step_file_bytes(None);
             config_maps.remove(&run, part).await
         }
         // An earlier process has uploaded the record and deleted the ConfigMap, but has not updated the status.
@@ -301,6 +329,7 @@ async fn store_summary_record(task_ctx: &TaskContext, summary: &SummaryRecord) -
         }
     }
     objects.check_complete(run, &required_records(summary)).await?;
+    limit_step_files(task_ctx, &objects, None).await;
     let stored = objects.put(&summary.into()).await?;
     objects.write_series(run).await?;
     objects.write_index(run, clock::now()).await?;

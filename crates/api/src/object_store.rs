@@ -43,6 +43,11 @@ pub struct ObjectStore {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 200))]
     pub max_pending_records: Option<u32>,
+    /// Maximum total size of the logs and artifacts of a run attempt in bytes. If they are larger after a cycle, the files of the oldest
+    /// successful cycles are deleted first. Records are always kept. If unset, all files are kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 9_007_199_254_740_991u64))]
+    pub max_bytes_per_run: Option<u64>,
     /// Limits for the results of finished runs in the namespace that use the same URL. If unset, all results are kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<ArchiveRetention>,

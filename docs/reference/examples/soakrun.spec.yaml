@@ -77,6 +77,7 @@ spec:
       endpoint: https://s3.example
       region: eu-central-1
       maxPendingRecords: 50
+      maxBytesPerRun: 500000000                  # of logs and artifacts
       retention: {maxRuns: 100, maxAge: 90d, maxBytes: 10000000000}
   notifications:
     secretName: chat                             # has the URL

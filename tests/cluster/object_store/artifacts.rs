@@ -394,3 +394,25 @@ async fn logs_and_artifacts_of_terminated_pods_are_stored() {
     }
     namespace.delete().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn logs_of_successful_cycles_are_deleted_at_limit_of_run() {
+    let namespace = Namespace::create("store").await;
+    let bucket = Bucket::start("limit").await;
+    bucket.create_secret(&namespace, SECRET).await;
+    let _operator = Operator::start(&namespace);
+    // Each compressed log has about 10 kB. The last cycle doesn't end, so the test sees the files of an active run.
+    let pod = script("head -c 10000 /dev/urandom | base64; [ $SOAK_CYCLE != 1 ]");
+    let mut spec = spec(&bucket, 4);
+    spec["results"]["objectStore"]["maxBytesPerRun"] = json!(27_000);
+    spec["phases"] = json!([{"name": "work", "steps": [
+        {"name": "rest", "when": "cycle.number == 4", "sleep": {"duration": "10m"}},
+        {"name": "say", "pod": pod},
+    ]}]);
+    namespace.create_run("limit", spec).await;
+    namespace.wait_until("limit", "finished three cycles", |run| status(run).cycles.completed == 3).await;
+    let files = read_files(&bucket);
+    let has_log = |cycle| files.iter().any(|(path, _)| path.contains(&format!("logs/c00000{cycle}/")));
+    assert_eq!([1, 2, 3].map(has_log), [true, false, true]);
+    namespace.delete().await;
+}

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
 use futures::{FutureExt, TryStreamExt};
-use object_store::{Error, ObjectMeta, ObjectStoreExt, path::Path};
+use object_store::{ObjectMeta, path::Path};
 
 use super::{
     kube_error::StoreError,
-    objects::{INDEX_FILE, ObjectStoreClient, read_each, store_error},
+    objects::{INDEX_FILE, ObjectStoreClient, read_each},
 };
 use soak_api::{
     object_store::ArchiveRetention,
@@ -85,11 +85,7 @@ impl ObjectStoreClient {
             let index = attempt.directory.clone().join(INDEX_FILE);
             let files = self.list_files(&attempt.directory).await?.into_iter().map(|file| file.location);
             for path in files.filter(|path| *path != index).chain([index.clone()]) {
-                let path = &path;
-                match self.store.delete(path).await {
-                    Ok(()) | Err(Error::NotFound { .. }) => {}
-                    Err(error) => return Err(store_error(&self.error_context("delete", path), &error)),
-                }
+                self.delete_file(&path).await?;
             }
         }
         Ok(expired_attempts.len())

@@ -11,6 +11,7 @@ mod kube_error;
 mod objects;
 mod records;
 mod series;
+mod step_files;
 mod store;
 
 #[cfg(test)]

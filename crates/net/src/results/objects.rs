@@ -262,13 +262,17 @@ impl ObjectStoreClient {
 
     async fn delete_records(&self, run: &RunRef, cycles: &[u32]) -> Result<(), StoreError> {
         for cycle in cycles {
-            let path = self.file_path(run, &record_file_name(RecordPart::Cycle(*cycle)));
-            match with_timeout(self.store.delete(&path)).await {
-                Ok(()) | Err(Error::NotFound { .. }) => {}
-                Err(error) => return Err(store_error(&self.error_context("delete", &path), &error)),
-            }
+            self.delete_file(&self.file_path(run, &record_file_name(RecordPart::Cycle(*cycle)))).await?;
         }
         Ok(())
+    }
+
+    /// Deletes a file if it exists.
+    pub(super) async fn delete_file(&self, path: &Path) -> Result<(), StoreError> {
+        match with_timeout(self.store.delete(path)).await {
+            Ok(()) | Err(Error::NotFound { .. }) => Ok(()),
+            Err(error) => Err(store_error(&self.error_context("delete", path), &error)),
+        }
     }
 
     async fn read_records(&self, run: &RunRef) -> Result<Vec<StoredRecord>, StoreError> {
