@@ -332,6 +332,7 @@ async fn store_summary_record(task_ctx: &TaskContext, summary: &SummaryRecord) -
     limit_step_files(task_ctx, &objects, None).await;
     let stored = objects.put(&summary.into()).await?;
     objects.write_series(run).await?;
+    objects.write_run_log(run).await?;
     objects.write_index(run, clock::now()).await?;
     let retention = task_ctx.run.spec.results.object_store.as_ref().and_then(|store| store.retention.as_ref());
     if let Some(retention) = retention {

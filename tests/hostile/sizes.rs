@@ -440,5 +440,6 @@ fn object_store_does_not_fill_memory_when_run_ends() {
     let settings = StoreSettings { tenant_client: Some(client), ..StoreSettings::default() };
     let store = results::connect(&serde_json::from_value(spec).unwrap(), Some(&keys.into()), &settings).unwrap();
     bounded("series of an object store", || block_on(store.write_series(&store_run())).unwrap());
+    bounded("run log of an object store", || block_on(store.write_run_log(&store_run())).unwrap());
     bounded("index of an object store", || block_on(store.write_index(&store_run(), Utc::now())).unwrap());
 }

@@ -28,6 +28,10 @@ async fn plugin_reads_records_from_store() {
     let directory = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(&namespace.name);
     plugin(&namespace, &["report", "plain", "--exit-code", "--output", directory.to_str().unwrap()]);
     assert!(plugin(&namespace, &["compare", "plain", "plain"]).starts_with("METRIC "));
+    let log = plugin(&namespace, &["events", "plain", "--json"]);
+    assert_eq!(log.lines().count(), 2 + 4 * 6, "the run, each cycle, its phase and its step start and finish: {log}");
+    let (_, stored) = bucket.files().into_iter().find(|(path, _)| path.ends_with("events.jsonl")).unwrap();
+    assert_eq!(String::from_utf8(stored).unwrap(), log);
 
     let mut other = bucket.spec();
     other["url"] = json!("s3://soak/elsewhere");

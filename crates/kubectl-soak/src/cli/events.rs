@@ -1,9 +1,28 @@
 //! Events of a run and of the objects that it has created.
 
+use std::process::ExitCode;
+
 use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::Event;
 
-use super::{table::format_table, text::elapsed};
+use super::{CliError, Cluster, print, read_report_records, table::format_table, text::elapsed, warn};
+use soak_net::results::RunLog;
+
+/// Prints the run log of a run attempt.
+pub(super) async fn print_run_log(cluster: &Cluster, run: &str, attempt: Option<u32>) -> Result<ExitCode, CliError> {
+    let records = read_report_records(cluster, run, attempt).await?;
+    if !records.is_complete() {
+        let (stored, completed) = (records.cycles.len(), records.completed_cycles());
+        warn(format_args!(
+            "warning: only {stored} of {completed} cycles still have a record; see spec.results.retention"
+        ));
+    }
+    let summary = records.summary.clone().unwrap_or_default();
+    let mut log = RunLog::new(&summary);
+    records.sections().try_for_each(|record| print(&log.section(record)))?;
+    print(&log.end())?;
+    Ok(ExitCode::SUCCESS)
+}
 
 /// Returns the time at which an event last occurred.
 pub fn last_seen(event: &Event) -> Option<DateTime<Utc>> {
@@ -29,7 +48,8 @@ pub fn format(events: &[Event], now: DateTime<Utc>) -> String {
         ]
     };
     if events.is_empty() {
-        return "No events found. Kubernetes deletes them after one hour by default.\n".to_owned();
+        return "No events found. Kubernetes deletes them after one hour by default. For the run log, use --json.\n"
+            .to_owned();
     }
     let rows: Vec<Vec<String>> = events.iter().map(cells).collect();
     format_table(&["LAST SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE"], &rows)

@@ -189,10 +189,16 @@ enum ClusterCommand {
         #[arg(long)]
         cycle: Option<u32>,
     },
-    /// List the events of a run, and of its pods and injections.
+    /// List the Kubernetes events of a run, and of its pods and injections, or print its run log.
     Events {
         /// Name of the run.
         run: String,
+        /// Print the run log: one line of JSON for each start, end, fault, alert and sample in the records.
+        #[arg(long)]
+        json: bool,
+        /// Run attempt to read. Defaults to the latest.
+        #[arg(long, requires = "json")]
+        attempt: Option<u32>,
     },
     /// Suspend a run. Running steps finish, but no new steps start.
     Suspend {
@@ -467,7 +473,8 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
             }
             Ok(ExitCode::SUCCESS)
         }
-        ClusterCommand::Events { run } => {
+        ClusterCommand::Events { run, json: true, attempt } => events::print_run_log(cluster, &run, attempt).await,
+        ClusterCommand::Events { run, .. } => {
             print(&events::format(&cluster.events(&run).await?, clock::now()))?;
             Ok(ExitCode::SUCCESS)
         }

@@ -174,9 +174,7 @@ impl ObjectStoreClient {
     pub async fn check_complete(&self, run: &RunRef, counted: &[RecordPart]) -> Result<(), StoreError> {
         const NAMED: usize = 5;
         let directory = self.attempt_directory(run);
-        let files = self.list_files(&directory).await?;
-        let stored: BTreeSet<RecordPart> =
-            files.iter().filter_map(|file| Some(self.parse_path(run, &file.location)?.1)).collect();
+        let stored: BTreeSet<RecordPart> = self.list_records(run).await?.into_iter().map(|(part, _)| part).collect();
         let missing: Vec<String> =
             counted.iter().filter(|part| !stored.contains(part)).map(|part| record_file_name(*part)).collect();
         if missing.is_empty() {
@@ -190,6 +188,15 @@ impl ObjectStoreClient {
             self.url,
             missing[..missing.len().min(NAMED)].join(", "),
         )))
+    }
+
+    /// Returns the paths of the records of a run attempt, from the setup to the summary.
+    pub(super) async fn list_records(&self, run: &RunRef) -> Result<Vec<(RecordPart, Path)>, StoreError> {
+        let files = self.list_files(&self.attempt_directory(run)).await?.into_iter();
+        let mut records: Vec<_> =
+            files.filter_map(|file| Some((self.parse_path(run, &file.location)?.1, file.location))).collect();
+        records.sort();
+        Ok(records)
     }
 
     /// Returns the files below a directory.

@@ -68,13 +68,8 @@ impl SeriesLine {
 impl ObjectStoreClient {
     /// Writes the metrics of a run attempt. All its cycles must have finished.
     pub async fn write_series(&self, run: &RunRef) -> Result<(), StoreError> {
-        let files = self.list_files(&self.attempt_directory(run)).await?;
-        let cycles = files.into_iter().filter_map(|file| match self.parse_path(run, &file.location)? {
-            (_, RecordPart::Cycle(number)) => Some((number, file.location)),
-            _ => None,
-        });
-        let mut cycles: Vec<_> = cycles.collect();
-        cycles.sort();
+        let mut cycles = self.list_records(run).await?;
+        cycles.retain(|(part, _)| matches!(part, RecordPart::Cycle(_)));
         let lines = read_each(cycles, |(_, cycle)| {
             async move { Ok(format_line(self.read_bytes(&cycle).await?.unwrap_or_default()).into_bytes()) }.boxed()
         });
