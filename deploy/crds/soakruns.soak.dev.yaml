@@ -3755,6 +3755,12 @@ spec:
                         nullable: true
                         pattern: ^https?://
                         type: string
+                      maxBytesPerRun:
+                        description: Maximum total size of the logs and artifacts of a run attempt in bytes. If they are larger after a cycle, the files of the oldest successful cycles are deleted first. Records are always kept. If unset, all files are kept.
+                        maximum: 9007199254740991.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
                       maxPendingRecords:
                         description: Maximum number of records to keep in ConfigMaps while the store is unavailable, from 0 to 200. When it is reached, the run pauses. Defaults to 20.
                         maximum: 200.0
