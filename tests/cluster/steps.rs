@@ -435,3 +435,28 @@ async fn apply_waits_for_deletion_and_does_not_delete_existing_object() {
     );
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn background_pods_get_stop_signal_and_grace_period() {
+    let namespace = namespace().await;
+    let _operator = Operator::start(&namespace);
+    // The pods are ready after they have installed their handlers.
+    let step = |name: &str, trap: &str, grace_seconds: u32, lifecycle: Value| {
+        let mut pod = script(&format!("sleep 1; trap {trap}; touch /tmp/ready; sleep 600 & wait"));
+        let probe = json!({"exec": {"command": ["cat", "/tmp/ready"]}, "periodSeconds": 1, "timeoutSeconds": 10});
+        let container = json!({"readinessProbe": probe, "lifecycle": lifecycle});
+        pod["template"] = json!({"spec": {"terminationGracePeriodSeconds": grace_seconds, "containers": [container]}});
+        json!({"name": name, "background": true, "pod": pod})
+    };
+    let hook = json!({"preStop": {"exec": {"command": ["sh", "-c", "kill -INT 1; sleep 60"]}}});
+    let steps = json!([
+        step("killed", "'sleep 25; exit 0' TERM", 1, json!({})),
+        step("terminated", "'sleep 3; exit 0' TERM", 60, json!({})),
+        step("interrupted", "'exit 130' INT", 60, hook),
+        {"name": "rest", "sleep": {"duration": "0s"}},
+    ]);
+    namespace.create_run("stop", json!({"phases": [phase("work", steps)]})).await;
+    let step = finished_steps(&namespace, "stop", RunPhase::Succeeded).await;
+    assert_eq!(["killed", "terminated", "interrupted"].map(|name| step(name)["exitCode"].clone()), [137, 0, 130]);
+    namespace.delete().await;
+}
