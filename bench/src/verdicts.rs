@@ -4,8 +4,9 @@ use std::time::Instant;
 
 use fastrand::Rng;
 use soak_analysis::{
-    Changes, Direction, Interval, Search, Thresholds, Verdict, anytime_verdict, associations, change_points, compare,
-    drifts, percentile, quantile_interval, success_interval, success_verdict,
+    Changes, Direction, Interval, Measurement, Range, Samples, Search, Sketch, Thresholds, Verdict, anytime_verdict,
+    associations, change_points, compare, drifts, growth, percentile, quantile_interval, success_interval,
+    success_verdict,
 };
 
 use crate::results::{Results, number, rounded};
@@ -27,7 +28,7 @@ pub fn measure() -> Results {
     results.at_most("comparisonFalseAlarmRate", comparison_alarms(10, 0.5, 0.0, 1), 0.05);
     results.at_most("changePointFalseAlarmRate", change_point_alarms(10, |rng| noise(rng, 100, 0.5)), 0.1);
     results.at_least("slowdownFoundRate", slowdown_found(0.15, 0.0, 1), 0.95);
-    results.at_least("leakFoundRate", leak_found(), 0.95);
+    results.at_least("leakFoundRate", share(|rng| drifting(&[leak(rng)], SIGNIFICANCE)), 0.95);
     let rates = [0.9, 0.95, 0.99];
     let wrong = rates.map(|rate| wrong_verdicts(rate, 3, false).max(wrong_verdicts(rate, 3, true)));
     results.at_most("wrongVerdictRate", largest(&wrong), 0.05);
@@ -40,7 +41,7 @@ pub fn measure() -> Results {
         results.at_least(&format!("p{}Coverage", q * 100.0), coverage, 0.9);
     }
     results.at_most("wronglyFailedRate", wrongly_failed(), 0.025);
-    results.at_most("hourFalseAlarmRate", hour_alarms(), 0.05);
+    results.at_most("hourFalseAlarmRate", share(|rng| depends_on_hour(rng, SIGNIFICANCE)), 0.05);
     for (name, goal, correlation) in [("White", 0.05, 0.0), ("Ar05", 0.05, 0.5), ("Ar09", 0.1, 0.9)] {
         let alarms = drift_alarms(1, |rng| noise(rng, 200, correlation));
         results.at_most(&format!("driftFalseAlarmRate{name}"), alarms, goal);
@@ -68,8 +69,64 @@ pub fn measure() -> Results {
     results.at_most("changePointFalseAlarmRateAr05", change_point_alarms(1, |rng| noise(rng, 100, 0.5)), 0.1);
     results.at_least("secondChangeFoundRate", second_change_found(), 0.95);
     results.at_most("changePointMilliseconds", change_point_milliseconds(), 26.0);
+    results.at_most("reportFalseAlarmRate", report_alarms(), 0.05);
+    measure_checks(&mut results);
     results.record("wall_seconds", rounded(started.elapsed().as_secs_f64()));
     results
+}
+
+/// Measures `criteria.checks`, whose statistics are computed from the limited data in the status.
+fn measure_checks(results: &mut Results) {
+    let at_most = |max: f64| Range { min: f64::NEG_INFINITY, max };
+    let verdict = |measured: Option<Measurement>, max: f64| measured.map(|it| it.compare(at_most(max), false));
+    let grows = |values: &[f64]| verdict(growth(&samples(values).series, at_most(0.0), CONFIDENCE), 0.0);
+    let (failed, inconclusive) = (Some(Verdict::Failed), Some(Verdict::Inconclusive));
+    for (name, goal, correlation) in [("Ar05", 0.05, 0.5), ("Ar09", 0.1, 0.9)] {
+        let rate = |expected| share(|rng| grows(&noise(rng, 200, correlation)) == expected);
+        results.at_most(&format!("checkGrowthFalseAlarmRate{name}"), rate(failed), goal);
+        results.record(&format!("checkGrowthInconclusiveRate{name}"), rate(inconclusive));
+    }
+    let rising = |rng: &mut Rng| warm_up(rng).iter().map(|value| 2.0 * MEAN - value).collect::<Vec<_>>();
+    results.at_most("checkGrowthFalseAlarmRateWarmUp", share(|rng| grows(&rising(rng)) == failed), 0.1);
+    results.at_least("checkLeakFoundRate", share(|rng| grows(&leak(rng)) == failed), 0.95);
+    for percent in [0_u8, 10, 15, 25] {
+        let change = |rng: &mut Rng| {
+            let earlier = [0; 7].map(|_| (night(rng, 0.5, 0.03, 0.0).iter().sum::<f64>() / 50.0, 50));
+            verdict(samples(&night(rng, 0.5, 0.03, f64::from(percent) / 100.0)).change(&earlier, CONFIDENCE), 0.1)
+        };
+        results.record(&format!("checkChange{percent}FailedRate"), share(|rng| change(rng) == failed));
+        results.record(&format!("checkChange{percent}InconclusiveRate"), share(|rng| change(rng) == inconclusive));
+    }
+    let contains = |it: Option<Measurement>, truth: f64| it.is_some_and(|it| (it.low..=it.high).contains(&truth));
+    let correlated = |rng: &mut Rng| samples(&noise(rng, 1_000, 0.9));
+    results.at_least("checkMeanCoverage", share(|rng| contains(correlated(rng).mean(CONFIDENCE), MEAN)), 0.9);
+    for (q, deviations) in [(0.5, 0.0), (0.95, 1.645), (0.99, 2.326)] {
+        let coverage = share(|rng| contains(correlated(rng).quantile(q, CONFIDENCE), MEAN + deviations * NOISE));
+        results.at_least(&format!("checkP{}Coverage", q * 100.0), coverage, 0.9);
+    }
+    for group in [3, 20] {
+        let failures =
+            |rng: &mut Rng| outcomes(rng, 3_000, 0.95, group).iter().map(|ok| f64::from(!ok)).collect::<Vec<_>>();
+        let coverage = share(|rng| contains(samples(&failures(rng)).share(CONFIDENCE), 0.05));
+        results.at_least(&format!("checkFailureRateCoverageGroupsOf{group}"), coverage, 0.9);
+    }
+}
+
+/// Returns values as a check collects them, with one value per minute.
+fn samples(values: &[f64]) -> Samples {
+    let mut samples = Samples::default();
+    (0..).zip(values).for_each(|(minute, value)| samples.record(minute * 60_000, &Sketch::of(*value)));
+    samples
+}
+
+/// Returns how often a report with all five analyses has any false finding.
+fn report_alarms() -> f64 {
+    let significance = SIGNIFICANCE / 5.0;
+    share(|rng| {
+        [200, 24, 24].into_iter().any(|count| drifting(&[0; 10].map(|_| noise(rng, count, 0.5)), significance))
+            || changed(rng, 10, 0.5, 0.03, 1, 0.0, significance)
+            || depends_on_hour(rng, significance)
+    })
 }
 
 fn largest(rates: &[f64]) -> f64 {
@@ -117,32 +174,40 @@ fn day_and_night(rng: &mut Rng) -> Vec<f64> {
 }
 
 /// Returns whether any of the metrics drifts.
-fn drifting(metrics: &[Vec<f64>]) -> bool {
+fn drifting(metrics: &[Vec<f64>], significance: f64) -> bool {
     let times: Vec<f64> = (0_u32..).map(f64::from).take(metrics[0].len()).collect();
     let metrics: Vec<(&[f64], &[f64])> = metrics.iter().map(|values| (times.as_slice(), values.as_slice())).collect();
-    let found = drifts(&metrics, SIGNIFICANCE);
+    let found = drifts(&metrics, significance);
     found.iter().any(|drift| matches!(drift.direction, Direction::Rising | Direction::Falling))
 }
 
 fn drift_alarms(metrics: usize, values: impl Fn(&mut Rng) -> Vec<f64>) -> f64 {
-    share(|rng| drifting(&(0..metrics).map(|_| values(rng)).collect::<Vec<_>>()))
+    share(|rng| drifting(&(0..metrics).map(|_| values(rng)).collect::<Vec<_>>(), SIGNIFICANCE))
 }
 
-/// Returns how often a memory leak is found. The memory grows by 5 % over 1,000 samples.
-fn leak_found() -> f64 {
-    share(|rng| {
-        let values = with(noise(rng, 1_000, 0.0), |position| 0.05 * MEAN * position);
-        drifting(&[values.into_iter().map(f64::round).collect()])
-    })
+/// Returns 1,000 samples of memory that grows by 5 %, in whole numbers.
+fn leak(rng: &mut Rng) -> Vec<f64> {
+    with(noise(rng, 1_000, 0.0), |position| 0.05 * MEAN * position).into_iter().map(f64::round).collect()
+}
+
+/// Returns the 50 values of a run. The means of such runs vary by `nights`.
+fn night(rng: &mut Rng, correlation: f64, nights: f64, slowdown: f64) -> Vec<f64> {
+    let factor = (1.0 + slowdown) * (1.0 + nights * normal(rng));
+    noise(rng, 50, correlation).into_iter().map(|value| value * factor).collect()
 }
 
 /// Returns whether any of the metrics of a run changed. The first one is slower by a share. Runs have 50 cycles, and
 /// their means vary by `nights`.
-fn changed(rng: &mut Rng, metrics: usize, correlation: f64, nights: f64, runs: usize, slowdown: f64) -> bool {
-    let run = |rng: &mut Rng, slowdown: f64| {
-        let factor = (1.0 + slowdown) * (1.0 + nights * normal(rng));
-        noise(rng, 50, correlation).into_iter().map(|value| value * factor).collect::<Vec<f64>>()
-    };
+fn changed(
+    rng: &mut Rng,
+    metrics: usize,
+    correlation: f64,
+    nights: f64,
+    runs: usize,
+    slowdown: f64,
+    significance: f64,
+) -> bool {
+    let run = |rng: &mut Rng, slowdown: f64| night(rng, correlation, nights, slowdown);
     let samples: Vec<(Vec<Vec<f64>>, Vec<f64>)> = (0..metrics)
         .map(|metric| {
             let before = (0..runs).map(|_| run(rng, 0.0)).collect();
@@ -151,18 +216,18 @@ fn changed(rng: &mut Rng, metrics: usize, correlation: f64, nights: f64, runs: u
         .collect();
     let metrics: Vec<(Vec<&[f64]>, &[f64])> =
         samples.iter().map(|(before, after)| (before.iter().map(Vec::as_slice).collect(), after.as_slice())).collect();
-    let found = compare(&metrics, &Thresholds::default());
+    let found = compare(&metrics, &Thresholds { significance, ..Thresholds::default() });
     let changed = |change| matches!(change, soak_analysis::Change::Higher | soak_analysis::Change::Lower);
     if slowdown > 0.0 { changed(found[0].change) } else { found.iter().any(|metric| changed(metric.change)) }
 }
 
 fn comparison_alarms(metrics: usize, correlation: f64, nights: f64, runs: usize) -> f64 {
-    share(|rng| changed(rng, metrics, correlation, nights, runs, 0.0))
+    share(|rng| changed(rng, metrics, correlation, nights, runs, 0.0, SIGNIFICANCE))
 }
 
 /// Returns how often a slowdown is found in one of ten metrics.
 fn slowdown_found(slowdown: f64, nights: f64, runs: usize) -> f64 {
-    share(|rng| changed(rng, 10, 0.5, nights, runs, slowdown))
+    share(|rng| changed(rng, 10, 0.5, nights, runs, slowdown, SIGNIFICANCE))
 }
 
 /// Returns whether each cycle succeeded. Failures come in groups.
@@ -225,13 +290,11 @@ fn percentile_coverage(q: f64) -> f64 {
     })
 }
 
-/// Returns how often the statistics wrongly find an hour with more failures, in ten days with a cycle every 20 minutes.
-fn hour_alarms() -> f64 {
-    share(|rng| {
-        let cycles: Vec<(usize, bool)> =
-            outcomes(rng, 720, 0.95, 3).into_iter().enumerate().map(|(cycle, ok)| (cycle / 3 % 24, !ok)).collect();
-        associations(&cycles).first().is_some_and(|worst| worst.adjusted <= SIGNIFICANCE)
-    })
+/// Returns whether the statistics wrongly find an hour with more failures, in ten days with a cycle every 20 minutes.
+fn depends_on_hour(rng: &mut Rng, significance: f64) -> bool {
+    let cycles: Vec<(usize, bool)> =
+        outcomes(rng, 720, 0.95, 3).into_iter().enumerate().map(|(cycle, ok)| (cycle / 3 % 24, !ok)).collect();
+    associations(&cycles).first().is_some_and(|worst| worst.adjusted <= significance)
 }
 
 fn changes(values: &[f64], metrics: usize) -> Vec<usize> {

@@ -4,6 +4,7 @@
 mod abort;
 mod artifacts;
 mod backoff;
+mod baseline;
 mod cache;
 mod cached_content;
 mod cached_object;

@@ -128,20 +128,7 @@ pub fn run_samples(
     status: &SoakRunStatus,
     observations: &BTreeMap<String, MonitorObservation>,
 ) -> Vec<MonitorRecord> {
-    monitor_records(plan, status, |monitor| {
-        let monitor_status = monitor_statuses(status)
-            .find(|monitor_status| monitor_status.name == monitor.name)
-            .cloned()
-            .unwrap_or_default();
-        let mut series = monitor::run_series(&monitor_status, monitor);
-        let mut pods = monitor::pod_series(&monitor_status, monitor);
-        if let Some(observation) = observations.get(&monitor.name) {
-            let from = monitor_status.series_end.map_or(i64::MIN, |until| until.timestamp_millis());
-            series.merge_range(&observation.series, from, i64::MAX);
-            pods.merge_range(&observation.pods, from, i64::MAX);
-        }
-        (series, pods)
-    })
+    monitor_records(plan, status, |monitor| monitor::samples(monitor, status, observations))
 }
 
 fn monitor_records(

@@ -3,11 +3,13 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use chrono::SubsecRound;
+use k8s_openapi::api::core::v1::Namespace;
+use kube::Api;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::{
-    artifacts,
+    artifacts, baseline,
     cache::{TaskOutput, TaskResult},
     logs, monitors, notifications,
     observe::run_identity,
@@ -40,7 +42,11 @@ const DELETION_TIMEOUT: Duration = Duration::from_mins(1);
 /// the spec is valid, stores the provenance of the run.
 pub async fn validate(task_ctx: &TaskContext) -> Validation {
     let result = validate_spec(task_ctx).await;
-    if result != Validation::Accepted || task_ctx.run.spec.dry_run {
+    let result = match &task_ctx.plan.criteria.baseline {
+        Some(spec) if result == Validation::Accepted => Box::pin(baseline::load(task_ctx, spec)).await,
+        _ => result,
+    };
+    if matches!(result, Validation::Invalid { .. } | Validation::NotYet { .. }) || task_ctx.run.spec.dry_run {
         return result;
     }
     match provenance::store_start(task_ctx).await {
@@ -95,7 +101,7 @@ async fn check_object_store(task_ctx: &TaskContext, status: &SoakRunStatus) -> R
     }
 }
 
-async fn object_store(task_ctx: &TaskContext) -> Result<Option<Arc<ObjectStoreClient>>, StoreError> {
+pub async fn object_store(task_ctx: &TaskContext) -> Result<Option<Arc<ObjectStoreClient>>, StoreError> {
     task_ctx.ctx.stores.object_store(task_ctx.ctx.clusters.operator_cluster(), &task_ctx.run).await
 }
 
@@ -299,7 +305,8 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
         snapshots: start.snapshot.into_iter().chain(end).collect(),
         alerts: monitors::latest_alerts(&status),
         monitors: monitors::run_samples(&task_ctx.plan, &status, &monitor_observations(task_ctx)),
-        environment: environment(task_ctx, &status),
+        checks: status.check_results().to_vec(),
+        environment: comparable_environment(task_ctx).await,
         ..SummaryRecord::default()
     };
     let observation = match store_summary_record(task_ctx, &record).await {
@@ -437,6 +444,26 @@ fn run_ref(task_ctx: &TaskContext, status: &SoakRunStatus) -> RunRef {
     template::run_ref(&task_ctx.run, status.attempt)
 }
 
+/// Returns the environment with the data that decides whether two runs can be compared.
+pub async fn comparable_environment(task_ctx: &TaskContext) -> Environment {
+    let TaskContext { ctx, run, .. } = task_ctx;
+    let mut environment = environment(task_ctx, &run.status.clone().unwrap_or_default());
+    environment.workload_digest = soak_plan::plan::workload_digest(&run.spec);
+    // During the validation, the status may not list the clusters yet.
+    let clusters = ctx.caches.get(&run_identity(run).uid).connections().clusters(&ctx.clusters);
+    for (name, (cluster, health)) in &clusters.remote_clusters {
+        environment.clusters.extend(health.version.clone().map(|version| (name.clone(), version)));
+        environment.cluster_ids.extend(cluster.as_ref().map(|it| (name.clone(), it.identity.to_string())));
+    }
+    // Only an object store can have summaries from the operators of other clusters.
+    if run.spec.results.object_store.is_some() {
+        let system = Api::<Namespace>::all(ctx.client.clone()).get_metadata("kube-system").await;
+        let id = system.ok().and_then(|it| it.metadata.uid).map(|uid| soak_api::records::digest(&uid));
+        environment.cluster_ids.extend(id.map(|id| (String::new(), id)));
+    }
+    environment
+}
+
 fn environment(task_ctx: &TaskContext, status: &SoakRunStatus) -> Environment {
     let TaskContext { ctx, plan, run, .. } = task_ctx;
     Environment {
@@ -452,5 +479,6 @@ fn environment(task_ctx: &TaskContext, status: &SoakRunStatus) -> Environment {
             .filter_map(|cluster| Some((cluster.name.clone(), cluster.version.clone()?)))
             .collect(),
         seed: Some(soak_plan::seed(run)),
+        ..Environment::default()
     }
 }

@@ -53,7 +53,7 @@ async fn plugin_reports_compares_and_lists_runs() {
     let trend = soak(&namespace, &["trend", "before", "after"]);
     assert!(trend.status.success(), "{}", text(&trend.stderr));
     let expected = "0 of 0 metrics changed over 2 runs. 3 more have too few runs.\n";
-    assert_eq!(text(&trend.stdout), expected);
+    assert!(text(&trend.stdout).ends_with(expected), "{}", text(&trend.stdout));
     let rows: Value =
         serde_json::from_slice(&soak(&namespace, &["trend", "before", "after", "--json"]).stdout).unwrap();
     assert_eq!(rows[0]["name"], "successRate", "{rows}");

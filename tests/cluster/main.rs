@@ -3,6 +3,7 @@
 
 mod api_crd;
 mod api_records;
+mod checks;
 mod clusters;
 mod consistency;
 mod crash;

@@ -2,7 +2,7 @@
 
 use crate::{
     estimate::{Estimate, mean},
-    probability::{adjust_p_values, student_p_value},
+    probability::adjust_p_values,
     sample::percentile,
 };
 
@@ -94,7 +94,7 @@ fn describe(before: &[&[f64]], after: &[f64], thresholds: &Thresholds) -> Compar
         median_after: percentile(&after, 0.5),
         shift: difference.map(|difference| difference.shift),
         superiority: superiority(&before, &after),
-        p_value: difference.map(|difference| difference.p_value),
+        p_value: difference.map(|difference| difference.between_versions.p_value()),
         adjusted: None,
         change: Change::InsufficientData,
     }
@@ -115,14 +115,15 @@ fn classify(comparison: &Comparison, adjusted: f64, thresholds: &Thresholds) -> 
 
 /// Difference between a run and earlier ones.
 #[derive(Clone, Copy)]
-struct Difference {
+pub(crate) struct Difference {
     shift: Estimate,
-    p_value: f64,
+    /// The same difference, with an error that includes the variation between runs of one version.
+    pub(crate) between_versions: Estimate,
 }
 
 impl Difference {
     #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
-    fn new(before: &[Estimate], after: &Estimate, usual_variation: f64) -> Option<Self> {
+    pub(crate) fn new(before: &[Estimate], after: &Estimate, usual_variation: f64) -> Option<Self> {
         let runs = before.len() as f64;
         let first = before.first()?;
         let mean = before.iter().map(|run| run.value / runs).sum::<f64>();
@@ -146,8 +147,11 @@ impl Difference {
             (within + between).powi(2) / (within.powi(2) / shift.freedom + between.powi(2) / (USUAL_RUNS + runs - 1.0))
         };
         let error = (within + between).sqrt();
-        let p_value = if shift.value == 0.0 { 1.0 } else { student_p_value(shift.value / error, freedom) };
-        Some(Self { shift, p_value })
+        // Extreme values can overflow.
+        error.is_finite().then_some(Self {
+            shift,
+            between_versions: Estimate { value: shift.value, error, freedom: freedom.max(1.0) },
+        })
     }
 }
 

@@ -53,15 +53,17 @@ pub fn drifts(metrics: &[(&[f64], &[f64])], significance: f64) -> Vec<Drift> {
 }
 
 /// A line through values, and whether its slope continues at the end.
-struct Fit {
-    slope: Estimate,
+pub(crate) struct Fit {
+    pub(crate) slope: Estimate,
+    /// Slope after the time that a warm-up can take.
+    pub(crate) late_slope: Option<Estimate>,
     growth: Option<f64>,
-    continues: bool,
+    pub(crate) continues: bool,
 }
 
 impl Fit {
     #[expect(clippy::cast_precision_loss, reason = "there are few blocks")]
-    fn new(times: &[f64], values: &[f64]) -> Option<Self> {
+    pub(crate) fn new(times: &[f64], values: &[f64]) -> Option<Self> {
         let points = times.iter().zip(values).filter(|(time, value)| time.is_finite() && value.is_finite());
         let (times, values): (Vec<f64>, Vec<f64>) = points.unzip();
         if values.len() < MIN_VALUES {
@@ -78,9 +80,10 @@ impl Fit {
         let early = times.iter().map(|time| time.min(knot)).collect();
         let late = times.iter().map(|time| (time - knot).max(0.0)).collect();
         // The slope after the knot of a broken line.
-        let continues = coefficient(&values, &[ones, early, late])
+        let late_slope = coefficient(&values, &[ones, early, late]);
+        let continues = late_slope
             .is_some_and(|late| late.value * slope.value > 0.0 && late.p_value() <= 2.0 * SETTLED_SIGNIFICANCE);
-        Some(Self { slope, growth: (mean != 0.0).then(|| change / mean.abs()), continues })
+        Some(Self { slope, late_slope, growth: (mean != 0.0).then(|| change / mean.abs()), continues })
     }
 
     fn classify(&self, adjusted: f64, significance: f64) -> Drift {

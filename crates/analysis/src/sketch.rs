@@ -60,18 +60,30 @@ impl Sketch {
         Self::default()
     }
 
+    /// Returns a sketch with one number.
+    pub fn of(value: f64) -> Self {
+        let mut sketch = Self::default();
+        sketch.record(value);
+        sketch
+    }
+
     /// Adds a number. If it isn't finite, ignores it and returns false.
     pub fn record(&mut self, value: f64) -> bool {
-        if !value.is_finite() {
-            return false;
+        self.record_many(value, 1)
+    }
+
+    /// Adds a number `count` times. If it isn't finite, ignores it and returns false.
+    pub fn record_many(&mut self, value: f64, count: u32) -> bool {
+        if !value.is_finite() || count == 0 {
+            return value.is_finite();
         }
         if let Some(index) = bucket_of(value, self.level) {
             let side = if value > 0.0 { &mut self.positive } else { &mut self.negative };
-            add(side, index, 1);
+            add(side, index, count.into());
         } else {
-            self.zeros = self.zeros.saturating_add(1);
+            self.zeros = self.zeros.saturating_add(count.into());
         }
-        self.sum = clamp_sum(self.sum + value);
+        self.sum = clamp_sum(self.sum + value * f64::from(count));
         // Adding 0.0 removes the sign of a negative zero, so that equal sketches compare as equal.
         self.min = self.min.min(value + 0.0);
         self.max = self.max.max(value + 0.0);
@@ -149,22 +161,28 @@ impl Sketch {
         if rank == 0 || rank == last {
             return Some(if rank == 0 { self.min } else { self.max });
         }
-        let middle = |index: i64| middle_of(index, self.level);
-        let ascending = self
-            .negative
-            .iter()
-            .rev()
-            .map(|(index, count)| (-middle(*index), *count))
-            .chain([(0.0, self.zeros)])
-            .chain(self.positive.iter().map(|(index, count)| (middle(*index), *count)));
         let mut seen = 0_u64;
-        for (value, count) in ascending {
+        for (value, count) in self.ascending() {
             seen = seen.saturating_add(count);
             if seen > rank {
                 return Some(value.clamp(self.min, self.max));
             }
         }
         Some(self.max)
+    }
+
+    /// Estimates the variance from the buckets.
+    #[expect(clippy::cast_precision_loss, reason = "an estimate doesn't need more digits")]
+    pub(crate) fn variance(&self) -> f64 {
+        let mean = self.mean().unwrap_or_default();
+        self.ascending().map(|(value, count)| (value - mean).powi(2) * count as f64).sum::<f64>() / self.count() as f64
+    }
+
+    /// Returns the middle and the count of each bucket.
+    fn ascending(&self) -> impl Iterator<Item = (f64, u64)> {
+        let negative = self.negative.iter().rev().map(|(index, count)| (-middle_of(*index, self.level), *count));
+        let positive = self.positive.iter().map(|(index, count)| (middle_of(*index, self.level), *count));
+        negative.chain([(0.0, self.zeros)]).chain(positive)
     }
 
     /// Returns the maximum relative error of quantiles: [`BASE_ERROR`] at first, and up to 1 for numbers of all magnitudes.

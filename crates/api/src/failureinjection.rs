@@ -98,7 +98,7 @@ pub struct Probe {
     #[schemars(length(max = 16384))]
     pub body: Option<String>,
     /// CEL condition on `response` and `object` under which the probe succeeds. `response` has `status`, `headers`, `body` and `json`.
-    /// `object` is the possible target, or in `recovery` the object in `objectRef`. Without a response within 3s, the probe fails.
+    /// `object` is the possible target, or the object in `objectRef`. Without a response within 3s, the probe fails, except in `effect`.
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub success_condition: String,
 }
@@ -123,6 +123,31 @@ pub struct Recovery {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probe: Option<Box<Probe>>,
     /// Maximum time between the end of the fault and the recovery. If the recovery takes longer, the injection fails. Defaults to 5m.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<Duration>,
+}
+
+/// Condition that shows that a fault affects the system.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = (
+    "has(self.objectRef) == has(self.successCondition) && (has(self.objectRef) || has(self.probe))",
+    "either probe or both objectRef and successCondition are required"
+))]
+pub struct FaultEffect {
+    /// Object that shows the effect. Requires `successCondition`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub object_ref: Option<ResourceRef>,
+    /// CEL condition on `object` that is true if the fault has its effect, such as `!ready(object)`. `object` is null if the object doesn't
+    /// exist. Requires `objectRef`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
+    pub success_condition: Option<String>,
+    /// HTTP request whose response shows the effect. It is repeated every 500ms. Without a response, `response.status` is 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probe: Option<Box<Probe>>,
+    /// Maximum time until the effect of a fault without a duration, such as `podKill`. Defaults to 30s. Other faults must have their effect
+    /// within their `duration`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Duration>,
 }
@@ -219,6 +244,10 @@ pub struct FailureInjectionSpec {
     /// matching object until its starting deadline.
     #[serde(default)]
     pub on_no_target: NoTargetPolicy,
+    /// Condition that must become true while the fault is active. Otherwise, the injection ends with the reason `NoEffect`, and its cycle
+    /// is inconclusive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effect: Option<Box<FaultEffect>>,
     /// Criteria for the recovery of the system. `status.timeToRecover` is the time from the start of the fault until the recovery. The time
     /// after the fault is the difference between `status.revertedAt` and `status.recoveredAt`. If unset, the injection ends when the fault
     /// is reverted.

@@ -17,6 +17,7 @@ pub mod duration;
 pub mod failureinjection;
 pub mod fault;
 pub mod fields;
+pub mod format;
 pub mod limits;
 pub mod monitor;
 pub mod names;

@@ -115,6 +115,10 @@ pub mod reason {
         pub const CRITERIA_NOT_MET: &str = "CriteriaNotMet";
         /// There is not enough data for a verdict with the required confidence.
         pub const INCONCLUSIVE: &str = "Inconclusive";
+        /// The run is inconclusive only because no comparable earlier run exists. Later runs of the schedule use it as their baseline.
+        pub const NO_BASELINE: &str = "NoBaseline";
+        /// The run in `criteria.baseline` can't be read or is not comparable.
+        pub const BASELINE_UNUSABLE: &str = "BaselineUnusable";
         /// The run was active for longer than its `activeDeadline`.
         pub const DEADLINE_EXCEEDED: &str = "DeadlineExceeded";
         /// `spec.abort` was set.
@@ -195,6 +199,8 @@ pub mod reason {
         pub const RECOVERED: &str = "Recovered";
         /// The system did not recover from the fault in time.
         pub const NOT_RECOVERED: &str = "NotRecovered";
+        /// The condition in `effect` never became true, so the fault has not tested the system. Its cycle is inconclusive.
+        pub const NO_EFFECT: &str = "NoEffect";
         /// The limits of the administrator don't allow the injection.
         pub const DENIED_BY_POLICY: &str = "DeniedByPolicy";
         /// Another injection affects the same target, or another client has changed the object at the same time.

@@ -11,12 +11,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{Condition, condition::unobserved, step::DeleteAfter};
 
+mod check;
 mod cluster;
 mod monitor;
 mod notification;
 mod section;
 mod stored;
 
+pub use check::{BaselineData, CheckResult, CheckStatus, ChecksState, Evidence};
 pub use cluster::{ClusterStatus, MutexStatus, is_same_cluster};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};
@@ -183,6 +185,9 @@ pub struct CycleCounts {
     /// Number of failed cycles whose failure was transient.
     #[serde(default)]
     pub transient_failures: u32,
+    /// Number of failed cycles whose failure occurred during an injected fault or the recovery from it.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub failures_during_faults: u32,
 }
 
 /// Summary of a finished cycle.
@@ -378,6 +383,9 @@ pub struct SoakRunStatus {
     /// Distributions of durations and numeric outputs over all cycles.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub metrics: Vec<Metric>,
+    /// State of checks and coverage conditions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checks: Option<Box<ChecksState>>,
     /// Stored records of the run attempt.
     #[serde(default)]
     pub records: StoredRecords,
@@ -395,6 +403,13 @@ pub struct SoakRunStatus {
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde's signature")]
 const fn is_zero(value: &u32) -> bool {
     *value == 0
+}
+
+impl SoakRunStatus {
+    /// Returns the latest results of the checks, followed by those of the coverage conditions.
+    pub fn check_results(&self) -> &[CheckResult] {
+        self.checks.as_ref().map_or(&[], |checks| &checks.results)
+    }
 }
 
 impl Default for SoakRunStatus {
@@ -433,6 +448,7 @@ impl Default for SoakRunStatus {
             tracked_objects: Vec::new(),
             recent_cycles: Vec::new(),
             metrics: Vec::new(),
+            checks: None,
             records: StoredRecords::default(),
             alerts: None,
             notifications: NotificationState::default(),

@@ -11,9 +11,11 @@ pub mod injection;
 pub mod monitor;
 pub mod schedule;
 
+mod checks;
 mod clock_skew;
 mod clusters;
 mod conditions;
+mod faults;
 mod hold;
 mod mutex;
 mod notifications;
@@ -34,6 +36,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use soak_api::{Condition, ConditionStatus, SoakRun, SoakRunStatus, condition, status::CheckpointError, text};
 use soak_plan::{Effect, ObjectEvent, ObjectEventType, Observations, Plan, PlanError, Validation};
 
+pub use checks::baseline;
 pub use verdict::{FinalStatus, Summary, final_status, summarize};
 
 /// Next status of an object and the effects to perform.

@@ -15,7 +15,8 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
-    Context, clock_skew, clusters, conditions, hold, monitor, mutex, notifications, objects, records, section, verdict,
+    Context, checks, clock_skew, clusters, conditions, hold, monitor, mutex, notifications, objects, records, section,
+    verdict,
 };
 use soak_api::{
     names::{self, event, reason},
@@ -339,7 +340,10 @@ fn validate(status: &mut SoakRunStatus, context: &mut Context<'_>) {
     status.phase = RunPhase::Validating;
     match context.observations.validation.clone() {
         None => context.request(Effect::Validate),
-        Some(Validation::Accepted) => {
+        Some(accepted @ (Validation::Accepted | Validation::AcceptedWithBaseline(_))) => {
+            if let Validation::AcceptedWithBaseline(baseline) = accepted {
+                status.checks.get_or_insert_default().baseline = *baseline;
+            }
             status.validated = true;
             if context.run.spec.dry_run {
                 terminate(
@@ -414,6 +418,7 @@ fn check_completion(plan: &Plan, status: &mut SoakRunStatus, context: &mut Conte
             context.has_reached(started + duration.as_chrono() + excluded_time(status, context))
         });
     let result = if is_complete || is_expired {
+        checks::update_results(plan, status, context);
         Some(verdict::evaluate(plan, status))
     } else {
         verdict::evaluate_early(plan, status)

@@ -3,7 +3,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
-    Context, backoff, hold, monitor, objects,
+    Context, backoff, faults, hold, monitor, objects,
     phase::{self, SectionContext},
     records, run, step, totals,
 };
@@ -214,7 +214,9 @@ fn finally_started_at(plans: &[PhasePlan], section: &SectionStatus) -> DateTime<
 
 /// Finishes a section. `section.failure` contains the first failure of its phases.
 fn finish(section: &mut SectionStatus, plan: &Plan, status: &SoakRunStatus, context: &mut Context<'_>) {
-    let failure = section.failure.take().or_else(|| monitor::cycle_failure(section, status, context.now));
+    let failure = section.failure.take().map(|it| Failure { injection: faults::explain(plan, section, &it), ..it });
+    let failure = failure.or_else(|| monitor::cycle_failure(plan, section, status, context.now));
+    let failure = failure.or_else(|| faults::check_effects(plan, section));
     let mut failure = failure.or_else(|| check_executed(plan.section(section.section), section));
     section.finished_at = Some(context.now);
     section.outcome = Some(match &failure {

@@ -1,12 +1,12 @@
 //! Adds a finished section to the totals of the run: counters, metrics and recent cycles.
 
-use super::{Context, clusters, hold, monitor, verdict};
+use super::{Context, checks, clusters, hold, monitor, verdict};
 use soak_analysis::Sketch;
 use soak_api::{
     names::event,
     status::{
-        CycleSummary, MAX_METRICS, Metric, Outcome, OutputValue, RECENT_CYCLES, SectionKind, SectionStatus,
-        SoakRunStatus,
+        CycleSummary, MAX_METRICS, Metric, Outcome, OutputValue, PhaseStatus, RECENT_CYCLES, SectionKind,
+        SectionStatus, SoakRunStatus,
     },
     text,
 };
@@ -56,6 +56,8 @@ fn add_cycle(
             counts.failed += 1;
             counts.consecutive_failures += 1;
             counts.transient_failures += u32::from(section.failure.as_ref().is_some_and(|failure| failure.transient));
+            counts.failures_during_faults +=
+                u32::from(section.failure.as_ref().is_some_and(|it| it.injection.is_some()));
         }
         Outcome::Inconclusive => counts.inconclusive += 1,
     }
@@ -84,7 +86,8 @@ fn add_cycle(
     });
     // The intervals take too long to compute them in each decision.
     status.success_rate = verdict::format_success_rate(plan, status);
-    record_metrics(section, outcome, finished, status);
+    record_metrics(section, status);
+    checks::add_cycle(plan, section, status, context);
     clusters::swap_roles(plan, outcome, status, context);
     apply_retention(plan, section.cycle, outcome, status, context);
     status.next_cycle_at = Some(finished + plan.cooldown.as_chrono());
@@ -98,20 +101,13 @@ fn add_cycle(
 }
 
 /// Adds the durations of successful cycles and phases, and the numeric outputs of finished steps.
-fn record_metrics(
-    section: &SectionStatus,
-    outcome: Outcome,
-    finished: chrono::DateTime<chrono::Utc>,
-    status: &mut SoakRunStatus,
-) {
-    if outcome == Outcome::Succeeded {
-        record_metric(status, "cycle", seconds(finished - section.started_at));
+fn record_metrics(section: &SectionStatus, status: &mut SoakRunStatus) {
+    if let Some(seconds) = cycle_seconds(section) {
+        record_metric(status, "cycle", seconds);
     }
     for phase in &section.phases {
-        // A phase whose condition is false has no duration.
-        let has_run = phase.steps.iter().any(|step| step.state.has_run());
-        if let (true, Some(Outcome::Succeeded), Some(finished)) = (has_run, phase.outcome, phase.finished_at) {
-            record_metric(status, &format!("phases.{}", phase.name), seconds(finished - phase.first_started_at));
+        if let Some(seconds) = phase_seconds(phase) {
+            record_metric(status, &format!("phases.{}", phase.name), seconds);
         }
     }
     for step in section.phases.iter().flat_map(|phase| &phase.steps).filter(|step| step.state.has_run()) {
@@ -121,6 +117,19 @@ fn record_metrics(
             record_metric(status, &format!("steps.{}.outputs.{name}", step.name), value);
         }
     }
+}
+
+/// Returns the duration of a successful cycle.
+pub(super) fn cycle_seconds(cycle: &SectionStatus) -> Option<f64> {
+    let finished = cycle.finished_at.filter(|_| cycle.outcome == Some(Outcome::Succeeded))?;
+    Some(seconds(finished - cycle.started_at))
+}
+
+/// Returns the duration of a successful phase. A phase whose condition is false has no duration.
+pub(super) fn phase_seconds(phase: &PhaseStatus) -> Option<f64> {
+    let has_run = phase.steps.iter().any(|step| step.state.has_run());
+    let finished = phase.finished_at.filter(|_| has_run && phase.outcome == Some(Outcome::Succeeded))?;
+    Some(seconds(finished - phase.first_started_at))
 }
 
 fn seconds(span: chrono::TimeDelta) -> f64 {

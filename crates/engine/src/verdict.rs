@@ -1,16 +1,17 @@
 //! Verdict of a run and the statistics that support it.
 
+use super::checks;
 use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
     criteria::EarlyStop,
     names::reason,
-    status::{MAX_METRICS, Outcome, RunPhase, SoakRunStatus},
+    status::{CheckResult, MAX_METRICS, Outcome, RunPhase, SoakRunStatus},
     step::Action,
 };
 use soak_plan::{Plan, plan::StepPlan};
 
 /// Confidence of the interval in the status if `spec.criteria.confidence` is unset.
-const DEFAULT_CONFIDENCE: f64 = 0.95;
+pub(super) const DEFAULT_CONFIDENCE: f64 = 0.95;
 
 /// Statistics of a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -64,7 +65,33 @@ pub(super) fn evaluate(plan: &Plan, status: &SoakRunStatus) -> (&'static str, St
     // All cycles have failed with the same error of the environment, which says nothing about the system.
     let is_infrastructure = reason == reason::CRITERIA_NOT_MET && status.failing_since.is_some();
     let reason = if is_infrastructure { reason::INFRASTRUCTURE_ERROR } else { reason };
+    let (reason, message) = apply_checks(reason, message, status);
     (reason, message + &describe_missing_faults(plan, status))
+}
+
+/// Combines the verdict on the cycles with the results of the checks. The worse one counts, and comes first in the message.
+fn apply_checks(reason: &'static str, message: String, status: &SoakRunStatus) -> (&'static str, String) {
+    let results = status.check_results();
+    let with = |outcome| results.iter().filter(|it| it.status.outcome == outcome).collect::<Vec<_>>();
+    let (failed, inconclusive) = (with(Outcome::Failed), with(Outcome::Inconclusive));
+    let explain = |CheckResult { status, .. }: &CheckResult, verb: &str| {
+        format!("check {} {verb}: {}", status.name, status.message)
+    };
+    let accepted: Vec<&str> = results.iter().filter(|it| it.evidence.accepted).map(|it| &*it.status.name).collect();
+    let accepted =
+        if accepted.is_empty() { String::new() } else { format!(" (accepted regressions: {})", accepted.join(", ")) };
+    let counts = format!("{} of {} checks succeeded{accepted}", with(Outcome::Succeeded).len(), results.len());
+    let undecided = inconclusive.iter().find(|it| !checks::lacks_baseline(&it.evidence, status));
+    let (reason, cause) = match (reason, failed.first(), undecided, inconclusive.first()) {
+        _ if results.is_empty() => return (reason, message),
+        (reason::CRITERIA_MET | reason::INCONCLUSIVE, Some(check), ..) => {
+            (reason::CRITERIA_NOT_MET, explain(check, "failed"))
+        }
+        (reason::CRITERIA_MET, _, Some(check), _) => (reason::INCONCLUSIVE, explain(check, "is inconclusive")),
+        (reason::CRITERIA_MET, .., Some(check)) => (reason::NO_BASELINE, explain(check, "is inconclusive")),
+        _ => return (reason, format!("{message}; {counts}")),
+    };
+    (reason, format!("{cause}; {counts}; {message}"))
 }
 
 /// Returns the end of a message about faults that were never injected, because a successful run has not tested them.
@@ -83,7 +110,10 @@ fn describe_missing_faults(plan: &Plan, status: &SoakRunStatus) -> String {
 fn evaluate_criteria(plan: &Plan, status: &SoakRunStatus) -> (&'static str, String) {
     let counts = &status.cycles;
     let (passed, trials) = (u64::from(counts.succeeded), trials(status));
-    let summary = format!("{} of {} cycles succeeded", counts.succeeded, counts.completed);
+    let mut summary = format!("{} of {} cycles succeeded", counts.succeeded, counts.completed);
+    if counts.failures_during_faults > 0 {
+        summary = format!("{summary}, {} failed during a fault", counts.failures_during_faults);
+    }
     if counts.succeeded == 0 && counts.failed == 0 {
         return (reason::INCONCLUSIVE, "no cycle succeeded or failed".into());
     }
@@ -123,18 +153,26 @@ pub(super) fn evaluate_early(plan: &Plan, status: &SoakRunStatus) -> Option<(&'s
     if trials(status) == 0 {
         return None;
     }
-    let settled = match plan.criteria.early_stop {
-        EarlyStop::Never => return None,
-        EarlyStop::WhenSettled => Some(settled_reason(plan, status)?),
-        // The sequential test can be evaluated after each cycle.
-        EarlyStop::Sequential => None,
-    };
-    let (reason, _) = evaluate_criteria(plan, status);
-    let is_settled = settled.map_or(reason != reason::INCONCLUSIVE, |settled| settled == reason);
+    let is_settled = plan.criteria.early_stop != EarlyStop::Never
+        && (checks::has_final_failure(plan, status) || is_settled_by_cycles(plan, status));
     is_settled.then(|| {
         let (reason, message) = evaluate(plan, status);
         (reason, format!("{message}; ended early, because the verdict is settled"))
     })
+}
+
+/// Returns whether the outcomes of the completed cycles determine the verdict.
+fn is_settled_by_cycles(plan: &Plan, status: &SoakRunStatus) -> bool {
+    let (reason, _) = evaluate_criteria(plan, status);
+    // Each further cycle can fail a check, or meet a coverage condition.
+    let is_open = !plan.criteria.checks.is_empty()
+        || status.check_results().iter().any(|it| it.status.outcome != Outcome::Succeeded);
+    match plan.criteria.early_stop {
+        _ if is_open && reason != reason::CRITERIA_NOT_MET => false,
+        // The sequential test can be evaluated after each cycle.
+        EarlyStop::Sequential => reason != reason::INCONCLUSIVE,
+        _ => settled_reason(plan, status) == Some(reason),
+    }
 }
 
 /// Returns the reason of the verdict if the outcomes of the remaining cycles can't change it.
@@ -204,7 +242,7 @@ pub(super) fn final_phase(status: &SoakRunStatus) -> RunPhase {
     match termination {
         reason::ABORTED | reason::DELETED => RunPhase::Aborted,
         reason::CRITERIA_MET | reason::DRY_RUN_SUCCEEDED if status.cleanup_failure.is_none() => RunPhase::Succeeded,
-        reason::INCONCLUSIVE if status.cleanup_failure.is_none() => RunPhase::Inconclusive,
+        reason::INCONCLUSIVE | reason::NO_BASELINE if status.cleanup_failure.is_none() => RunPhase::Inconclusive,
         _ => RunPhase::Failed,
     }
 }
@@ -216,7 +254,7 @@ pub(super) fn final_message(status: &SoakRunStatus) -> (String, String) {
         |termination| (termination.reason.clone(), termination.message.clone()),
     );
     if let Some(failure) = &status.cleanup_failure {
-        if [reason::CRITERIA_MET, reason::INCONCLUSIVE].contains(&reason.as_str()) {
+        if [reason::CRITERIA_MET, reason::INCONCLUSIVE, reason::NO_BASELINE].contains(&reason.as_str()) {
             reason::CLEANUP_FAILED.clone_into(&mut reason);
         }
         message = format!("{message}; the cleanup failed: {}: {}", failure.reason, failure.message);

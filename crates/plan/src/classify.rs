@@ -54,7 +54,8 @@ pub fn is_infrastructure(failure: &Failure) -> bool {
 }
 
 /// Reasons why a run is interrupted, or why a cycle has tested nothing.
-const INTERRUPTED: [&str; 4] = [reason::ABORTED, reason::DELETED, reason::SPEC_CHANGED, reason::ALL_STEPS_SKIPPED];
+const INTERRUPTED: [&str; 5] =
+    [reason::NO_EFFECT, reason::ABORTED, reason::DELETED, reason::SPEC_CHANGED, reason::ALL_STEPS_SKIPPED];
 
 /// Returns whether a section or phase was interrupted or has tested nothing, so that it says nothing about the system under test.
 ///

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 
 use super::monitor::MonitorObservation;
-use soak_api::status::{Failure, OutputValue, RecordRef, SectionKind, is_same_cluster};
+use soak_api::status::{BaselineData, Failure, OutputValue, RecordRef, SectionKind, is_same_cluster};
 
 /// Identifies a step attempt within a run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -102,9 +102,11 @@ pub enum StepObservation {
 }
 
 /// Result of the server-side dry run of the whole spec, as the run's service account.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum Validation {
     Accepted,
+    /// The spec is accepted, and the runs in `criteria.baseline` were read.
+    AcceptedWithBaseline(Box<BaselineData>),
     Invalid {
         reason: String,
         message: String,

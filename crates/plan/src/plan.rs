@@ -1,5 +1,6 @@
 //! Parsed specs. Errors in a spec are found here, before the run starts.
 
+mod checks;
 mod clusters;
 mod criteria;
 mod for_each;
@@ -29,8 +30,9 @@ use soak_api::{
     step::{Action, StartBehavior},
 };
 
+pub use checks::{AcceptedPlan, CheckPlan, MetricSource};
 pub use clusters::{ClusterPlan, ClusterPlans};
-pub use criteria::CriteriaPlan;
+pub use criteria::{CoveragePlan, CriteriaPlan};
 pub use for_each::StepItem;
 pub(super) use references::{RESPONSE_FIELDS, check_field, resolve_parameters};
 pub use step::{AssertionPlan, InjectionTiming, StepPlan};
@@ -48,6 +50,8 @@ const DEFAULT_BACKOFF: Duration = Duration::from_secs(1);
 const PARAMETER_COPIES: usize = 8;
 /// Maximum memory of a parsed expression for each byte of its text.
 const PARSED_EXPRESSION_FACTOR: usize = 80;
+/// Maximum memory for the samples of a check, in the status and in its monitor.
+const CHECK_BYTES: usize = 48 << 10;
 
 /// Invalid field of a spec.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -236,11 +240,14 @@ impl Plan {
         let setup = parse_section(SETUP, setup, "spec.setup", false, &mut names)?;
         let mut phases = parse_phases(phases, &mut names)?;
         injections::add(injections, &mut phases, &names)?;
+        let coverage = criteria::parse_coverage(criteria, &phases, &mut names)?;
         let cleanup = parse_section(CLEANUP, cleanup, "spec.cleanup", true, &mut names)?;
-        let monitors = parse_monitors(monitors, &names)?;
+        let mut monitors = parse_monitors(monitors, &names)?;
+        let criteria = CriteriaPlan::parse(spec, coverage, &phases, &mut monitors)?;
         notifications::check(notifications.as_ref(), &names)?;
         let memory = tree_bytes(&serde_json::to_vec(spec).unwrap_or_default())
             + copied_bytes
+            + CHECK_BYTES * criteria.checks.len()
             + PARSED_EXPRESSION_FACTOR * names.expression_bytes()
             + PARAMETER_COPIES * parameters.values().map(String::len).sum::<usize>();
         clusters.check_steps(setup.iter().chain(&phases).chain(&cleanup))?;
@@ -260,7 +267,7 @@ impl Plan {
             max_pending_records: results.object_store.as_ref().map(|store| {
                 usize::try_from(store.max_pending_records.unwrap_or(DEFAULT_MAX_PENDING_RECORDS)).unwrap_or(usize::MAX)
             }),
-            criteria: CriteriaPlan::parse(criteria, *cycles)?,
+            criteria,
             clusters,
             mutex: mutex.as_ref().map(|mutex| mutex.name.clone()),
             rules,
@@ -359,6 +366,12 @@ pub fn digest(spec: &SoakRunSpec) -> String {
         let _ = write!(digest, "{byte:02x}");
     }
     digest
+}
+
+/// Returns the digest of the fields that determine what a cycle measures. Runs with different criteria or lengths have the same one.
+pub fn workload_digest(spec: &SoakRunSpec) -> String {
+    let SoakRunSpec { setup, phases, injections, monitors, cooldown, .. } = spec.clone();
+    digest(&SoakRunSpec { cooldown, setup, phases, injections, monitors, ..SoakRunSpec::default() })
 }
 
 /// Returns all steps of a spec with their paths.

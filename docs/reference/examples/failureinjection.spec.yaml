@@ -25,6 +25,10 @@ spec:
     - {name: kill, podKill: {}}
     - {name: pause, process: {signal: SIGSTOP}}
   seed: 42
+  effect:
+    objectRef: {apiVersion: apps/v1, kind: StatefulSet, name: etcd, namespace: shop}
+    successCondition: "!ready(object)"
+    timeout: 20s                                 # only for faults without a duration
   recovery:
     objectRef: {apiVersion: apps/v1, kind: StatefulSet, name: etcd, namespace: shop}
     successCondition: ready(object)

@@ -18,7 +18,20 @@ spec:
   cycleTimeout: 30m
   cleanupTimeout: 5m
   cooldown: 10s
-  criteria: {minSuccessRate: "0.95", confidence: "0.9", earlyStop: WhenSettled}
+  criteria:
+    minSuccessRate: "0.95"
+    confidence: "0.9"
+    earlyStop: WhenSettled
+    checks:
+      - {name: throughput, metric: steps.users.outputs.requests, per: phases.switch, statistic: Ratio, min: 100, minSamples: 20}
+      - name: slower
+        metric: phases.switch
+        statistic: Change
+        max: 10%
+        accept: {reason: issue 412, until: "2027-01-31", max: 25%}
+    coverage:
+      - {name: retried, expression: steps.users.outputs.retries > 0, minCycles: 3}
+    baseline: {run: release-1, ignore: [Versions]}   # or lastRuns, or path
   holdOnFailure: 2h                              # time to inspect the objects of a failed cycle
   failurePolicy: {maxFailures: 20, maxConsecutiveFailures: 5, stopOnFailure: false}
   failureRules:

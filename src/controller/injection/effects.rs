@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use chrono::SubsecRound;
 use futures::future::join_all;
 use kube::{Api, Resource, ResourceExt, api::DeleteParams};
 use tracing::info;
@@ -114,6 +115,12 @@ impl InjectionReconciler<'_> {
                     );
                     observations.search = Some(found);
                     result = PerformResult::Changed;
+                }
+                InjectionEffect::CheckEffect => {
+                    if self.has_effect(plan, seed, decided_at).await {
+                        observations.effect_observed_at = Some(soak_net::clock::now().trunc_subsecs(3));
+                        result = PerformResult::Changed;
+                    }
                 }
                 InjectionEffect::CheckRecovery => {
                     let recovery = self.check_health(plan, seed, decided_at).await;
@@ -311,6 +318,16 @@ impl InjectionReconciler<'_> {
         let recovery = faults::check_recovery(&context, &mut recovery_watch).await;
         self.cache.set_health(recovery_watch);
         recovery
+    }
+
+    async fn has_effect(&self, plan: &Result<InjectionPlan, PlanError>, seed: &str, decided_at: Instant) -> bool {
+        let identity = self.identity();
+        let Ok(cluster) = self.connect_cluster(&identity, false) else { return false };
+        let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);
+        let mut watch = self.cache.take_health();
+        let has_effect = faults::check_effect(&context, &mut watch).await;
+        self.cache.set_health(watch);
+        has_effect
     }
 
     async fn change_finalizer(&mut self, present: bool) -> Result<(), ReconcileError> {

@@ -50,7 +50,7 @@ use soak_plan::injection::{EntryObservation, TargetSearch, fields::is_unchanged}
 
 pub use context::{FaultContext, FaultSettings, InjectionIdentity, InjectionLimits, MAX_DECISION_AGE};
 pub use helper::HelperSettings;
-pub use recovery::{RecoveryWatch, check_recovery};
+pub use recovery::{RecoveryWatch, check_effect, check_recovery};
 
 /// Maximum duration of a check whether a fault still exists.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);

@@ -6,6 +6,7 @@ use futures::{StreamExt, stream};
 use kube::api::DynamicObject;
 
 use super::FaultContext;
+use crate::monitors::empty_response;
 use soak_net::{
     fair,
     request::{self, Networks, Request},
@@ -22,6 +23,15 @@ const TOTAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of concurrent requests.
 const CONCURRENCY: usize = 8;
 
+/// Meaning of a missing response or object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Absence {
+    /// The condition is not met.
+    Fails,
+    /// The condition is evaluated with the status 0, or with null as the object.
+    IsEvaluated,
+}
+
 /// Returns the objects whose response meets the success condition.
 ///
 /// # Errors
@@ -36,7 +46,7 @@ pub(super) async fn filter_by_probe(
         .map(|object| async {
             let scope = Scope::new().with("object", serde_json::to_value(&object).unwrap_or_default());
             // Each response needs memory.
-            let result = send_probe(&ctx.settings.networks, plan, scope);
+            let result = send_probe(&ctx.settings.networks, plan, scope, Absence::Fails);
             let result = fair::with_memory_for(ctx.injection.namespace.clone(), result).await;
             (object, result)
         })
@@ -53,7 +63,12 @@ pub(super) async fn filter_by_probe(
 }
 
 /// Sends one request and returns whether the response meets the success condition. `scope` has the variable `object`.
-pub(super) async fn send_probe(networks: &Networks, plan: &ProbePlan, scope: Scope) -> Result<bool, String> {
+pub(super) async fn send_probe(
+    networks: &Networks,
+    plan: &ProbePlan,
+    scope: Scope,
+    absence: Absence,
+) -> Result<bool, String> {
     let text = |text: &str| {
         let template = Template::parse(text, &VariableNames::new(["object"])).map_err(|error| error.to_string())?;
         template.render(&scope).map_err(|error| error.to_string())
@@ -63,9 +78,13 @@ pub(super) async fn send_probe(networks: &Networks, plan: &ProbePlan, scope: Sco
     let headers = probe.headers.iter().map(|header| (header.name.as_str(), header.value.as_str()));
     let request = Request::new(&text(&probe.url)?, probe.method.as_deref(), headers, body, None)?;
     let response = match tokio::time::timeout(TIMEOUT, request::send(&request, networks)).await {
-        Ok(Ok(response)) => response,
-        Ok(Err(failure)) => return Err(failure.to_string()),
-        Err(_) => return Err(format!("no response within {} s", TIMEOUT.as_secs())),
+        Ok(Err(failure)) if !failure.transient => return Err(failure.to_string()),
+        Ok(result) => result.map_err(|failure| failure.to_string()),
+        Err(_) => Err(format!("no response within {} s", TIMEOUT.as_secs())),
+    };
+    let response = match response {
+        Err(error) if absence == Absence::IsEvaluated => empty_response(&error),
+        response => response?,
     };
     // A condition on a missing field is not met.
     Ok(plan.success_condition.evaluate(&scope.with("response", response)).unwrap_or(false))

@@ -1,11 +1,14 @@
-//! Checks whether the system has recovered from a fault.
+//! Checks whether a fault has its effect, and whether the system has recovered from it.
 
 use std::time::{Duration, Instant};
 
 use chrono::{DateTime, Utc};
 use serde_json::Value;
 
-use super::{FaultContext, InjectionError, probe};
+use super::{
+    FaultContext, InjectionError,
+    probe::{self, Absence},
+};
 use soak_api::{failureinjection::ObjectRef, names::reason, step::ResourceRef};
 use soak_net::{
     clock,
@@ -19,7 +22,7 @@ use soak_net::{
 };
 use soak_plan::{
     expr::Scope,
-    injection::{RecoveryPlan, RecoveryState},
+    injection::{RecoveryState, SystemState},
 };
 
 /// Time for which a system must be healthy if it was never unhealthy after the fault. Its controller may not have noticed the fault yet.
@@ -29,6 +32,7 @@ const MIN_HEALTHY_TIME: Duration = Duration::from_secs(3);
 #[derive(Default)]
 pub struct RecoveryWatch {
     lease: Option<Lease>,
+    effect_lease: Option<Lease>,
     was_unhealthy: bool,
     healthy_since: Option<(Instant, DateTime<Utc>)>,
 }
@@ -44,10 +48,15 @@ async fn resolve(ctx: &FaultContext<'_>, resource: &ResourceRef) -> Result<Objec
     ctx.resolve(&reference).await
 }
 
-/// Checks the permissions to read the object that shows the recovery. Without them, every system would count as not recovered.
+/// Checks the permissions to read the objects that show the effect and the recovery. Without them, every system would count as not recovered.
 pub(super) async fn check_permissions(ctx: &FaultContext<'_>) -> Result<(), InjectionError> {
-    let recovery = ctx.plan.and_then(|plan| plan.recovery.as_ref());
-    let Some((resource, _)) = recovery.and_then(|recovery| recovery.object_condition.as_ref()) else { return Ok(()) };
+    let Some(plan) = ctx.plan else { return Ok(()) };
+    check_access(ctx, plan.effect.as_ref(), "spec.effect").await?;
+    check_access(ctx, plan.recovery.as_ref(), "spec.recovery").await
+}
+
+async fn check_access(ctx: &FaultContext<'_>, state: Option<&SystemState>, field: &str) -> Result<(), InjectionError> {
+    let Some((resource, _)) = state.and_then(|state| state.object_condition.as_ref()) else { return Ok(()) };
     // The fault can create the kind.
     let Ok(target) = resolve(ctx, resource).await else { return Ok(()) };
     let kind = &target.kind.resource;
@@ -57,15 +66,21 @@ pub(super) async fn check_permissions(ctx: &FaultContext<'_>) -> Result<(), Inje
         None => Ok(()),
         Some(missing) => Err(InjectionError::Temporary {
             reason: reason::PERMISSION_DENIED.into(),
-            message: format!("service account {} cannot {missing} for spec.recovery", ctx.injection.account()),
+            message: format!("service account {} cannot {missing} for {field}", ctx.injection.account()),
         }),
     }
+}
+
+/// Returns whether the condition in `spec.effect` is true.
+pub async fn check_effect(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> bool {
+    let Some(effect) = ctx.plan.and_then(|plan| plan.effect.as_ref()) else { return false };
+    check_conditions(ctx, effect, &mut watch.effect_lease, Absence::IsEvaluated).await == Ok(Some(()))
 }
 
 /// Returns whether the system has recovered.
 pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> RecoveryState {
     let Some(recovery) = ctx.plan.and_then(|plan| plan.recovery.as_ref()) else { return RecoveryState::Unknown };
-    let problem = match check_conditions(ctx, recovery, watch).await {
+    let problem = match check_conditions(ctx, recovery, &mut watch.lease, Absence::Fails).await {
         Ok(None) => return RecoveryState::Unknown,
         Ok(Some(())) => None,
         Err(message) => Some(message),
@@ -83,30 +98,32 @@ pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -
     }
 }
 
-/// Returns `Some` if the system is healthy and `None` if its state is not known yet.
+/// Returns `Some` if the system has the state, and `None` if that is not known yet.
 ///
 /// # Errors
 ///
-/// Returns the reason why the system is not healthy.
+/// Returns the reason why the system doesn't have the state.
 async fn check_conditions(
     ctx: &FaultContext<'_>,
-    recovery: &RecoveryPlan,
-    watch: &mut RecoveryWatch,
+    state: &SystemState,
+    lease: &mut Option<Lease>,
+    absence: Absence,
 ) -> Result<Option<()>, String> {
     let mut scope = Scope::new().with("object", Value::Null);
-    if let Some((resource, condition)) = &recovery.object_condition {
+    if let Some((resource, condition)) = &state.object_condition {
         // The lease ends when the operator reconnects to the cluster.
-        if !watch.lease.as_ref().is_some_and(Lease::is_alive) {
+        if !lease.as_ref().is_some_and(Lease::is_alive) {
             let target = resolve(ctx, resource).await.map_err(|failure| failure.message)?;
             let (account, run) = (ctx.injection.account(), ctx.injection.run_ref());
-            let lease = ctx.cluster.watches.lease(&account, &target.kind, &target.namespace, &target.name, run);
-            watch.lease = Some(lease.map_err(|failure| failure.message)?);
+            let new = ctx.cluster.watches.lease(&account, &target.kind, &target.namespace, &target.name, run);
+            *lease = Some(new.map_err(|failure| failure.message)?);
         }
-        let Some(lease) = &watch.lease else { return Ok(None) };
+        let Some(lease) = &*lease else { return Ok(None) };
         // The object and its copy for expressions exist until the probe has ended.
         memory::reserve(2 * lease.object_bytes()).await.map_err(|error| error.to_string())?;
         let object = match lease.lookup() {
             Lookup::Syncing => return Ok(None),
+            Lookup::Absent if absence == Absence::IsEvaluated => Value::Null,
             Lookup::Absent => return Err(format!("{} {} does not exist", resource.kind, resource.name)),
             Lookup::Present(object) => serde_json::to_value(&*object).unwrap_or_default(),
             Lookup::Failed { message, .. } => return Err(message),
@@ -118,8 +135,8 @@ async fn check_conditions(
             Err(error) => return Err(error.to_string()),
         }
     }
-    if let Some(plan) = &recovery.probe {
-        match probe::send_probe(&ctx.settings.networks, plan, scope).await {
+    if let Some(plan) = &state.probe {
+        match probe::send_probe(&ctx.settings.networks, plan, scope, absence).await {
             Ok(true) => {}
             Ok(false) => return Err(format!("`{}` is not true yet", plan.success_condition.source())),
             Err(message) => return Err(message),

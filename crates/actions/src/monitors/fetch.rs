@@ -201,7 +201,7 @@ impl Fetcher {
 }
 
 /// Returns the response that stands for a failed request.
-fn empty_response(error: &str) -> Value {
+pub(crate) fn empty_response(error: &str) -> Value {
     json!({"status": 0, "headers": {}, "body": "", "json": null, "error": error})
 }
 

@@ -38,6 +38,7 @@ use soak_plan::{
     monitor::{MonitorError, MonitorObservation, MonitorPlan, Subject, SubjectEvaluation},
 };
 
+pub(crate) use fetch::empty_response;
 pub use permissions::validate;
 
 /// Maximum number of concurrent evaluations in all runs. Each can use 1 MiB for a response.

@@ -61,11 +61,15 @@ fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
     if !status.phase.is_final() {
         return with_readiness(ctx, object, running(describe("", &status)));
     }
+    let expects_effect = status.injected_at.is_some() && object["spec"]["effect"].is_object();
     let mut result = match failure_reason(&status) {
         Some(reason) => StepResult::failed(reason, describe(reason, &status)),
         None => outputs::finish_with(ctx, "object", object),
     };
     result.outputs.extend(standard_outputs(&status));
+    if expects_effect {
+        result.outputs.insert("hadEffect".into(), OutputValue::Bool(status.effect_observed_at.is_some()));
+    }
     result.running_at = status.injected_at;
     result.has_no_effect = status.injected_at.is_none();
     StepObservation::Finished(result)

@@ -307,6 +307,9 @@ pub struct FailureInjectionStatus {
     /// Time at which the fault was reverted on all targets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reverted_at: Option<DateTime<Utc>>,
+    /// Time at which the condition in `spec.effect` was first true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effect_observed_at: Option<DateTime<Utc>>,
     /// Time at which the system had recovered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovered_at: Option<DateTime<Utc>>,
@@ -347,6 +350,7 @@ impl Default for FailureInjectionStatus {
             deadline: None,
             revert_started_at: None,
             reverted_at: None,
+            effect_observed_at: None,
             recovered_at: None,
             finished_at: None,
             time_to_recover_seconds: None,

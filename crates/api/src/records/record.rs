@@ -60,6 +60,12 @@ pub struct Environment {
     /// Seed for random choices. Unset if the run makes none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
+    /// Digest of the setup, the phases, the injections, the monitors and the cooldown. Only set in summaries.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub workload_digest: String,
+    /// ID of each cluster, if it is known. The operator's cluster has an empty name. Only set in summaries.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub cluster_ids: BTreeMap<String, String>,
 }
 
 /// End of a step's log.

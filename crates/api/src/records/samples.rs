@@ -42,6 +42,7 @@ pub(super) fn environment() -> Environment {
 
 fn failure() -> Failure {
     Failure {
+        injection: None,
         reason: "Timeout".into(),
         message: "step checks/rpo: not within 1m".into(),
         transient: true,

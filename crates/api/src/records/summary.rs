@@ -9,7 +9,7 @@ use super::{
     provenance::{Provenance, Snapshot},
     record::{Environment, RunRef},
 };
-use crate::status::{CycleCounts, CycleSummary, Failure, Outcome, RunPhase};
+use crate::status::{CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase};
 
 /// Version of [`SummaryRecord`]. Fields can be added within a version, but not changed or removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -120,6 +120,9 @@ pub struct SummaryRecord {
     pub role_swaps: u32,
     /// Statistics of durations and numeric outputs over all cycles. Metrics without values are omitted.
     pub metrics: Vec<MetricSummary>,
+    /// Results of checks and coverage conditions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checks: Vec<CheckResult>,
     /// Last ten cycles, oldest first.
     pub recent_cycles: Vec<CycleSummary>,
     /// Result of the setup. Unset if the run has none.

@@ -193,6 +193,7 @@ fn built(shape: &SectionShape) -> CycleRecord {
         steps.push(step(step_shape, pod));
     }
     let failure = Failure {
+        injection: None,
         reason: "r".repeat(128),
         message: text("\"", shape.message),
         transient: true,

@@ -258,6 +258,9 @@ pub struct Failure {
     /// Class of the failure. Unset if the run was interrupted, and in records of older versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub class: Option<FailureClass>,
+    /// Name of the injection during whose fault or recovery the failure occurred. Only set for the failure of a section.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub injection: Option<String>,
 }
 
 /// State of a section, which is the setup, a cycle or the cleanup. Each section has one record.

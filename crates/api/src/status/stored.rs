@@ -14,7 +14,9 @@ use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::Error as _};
 
-use super::{AlertState, ClusterStatus, CycleCounts, PhaseStatus, RunPhase, SoakRunStatus, StepStatus, is_zero};
+use super::{
+    AlertState, CheckStatus, ClusterStatus, CycleCounts, PhaseStatus, RunPhase, SoakRunStatus, StepStatus, is_zero,
+};
 use crate::{Condition, condition::unobserved, monitor::Severity};
 
 /// Version of the checkpoint that this release writes. Increase it if an older release can't continue from a new checkpoint.
@@ -89,6 +91,9 @@ struct StoredStatus {
     /// Share of successful cycles with its confidence interval, such as `0.950 (0.764-0.991)`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     success_rate: String,
+    /// Results of `spec.criteria.checks` and `spec.criteria.coverage`. They are updated after each cycle.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    checks: Vec<CheckStatus>,
     /// Current cluster of each role.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     roles: BTreeMap<String, String>,
@@ -254,6 +259,7 @@ impl StoredStatus {
             next_cycle_at: status.next_cycle_at,
             cycles: cycles.clone(),
             success_rate: status.success_rate.clone(),
+            checks: status.check_results().iter().map(|result| result.status.clone()).collect(),
             roles: roles.clone(),
             role_swaps: status.role_swaps,
             clusters: status.clusters.iter().map(ClusterHealth::of).collect(),

@@ -122,7 +122,7 @@ impl InjectionMachine<'_> {
             return self.finish(InjectionPhase::Failed, &reason, &failure);
         }
         // With a second fault, the time would contain the outage that the second one caused.
-        let is_measured = self.observations.overlapping_injection.is_none();
+        let is_measured = self.observations.overlapping_injection.is_none() && self.pending_effect().is_none();
         if let Some((injected, at)) = self.status.injected_at.zip(healthy_at).filter(|_| is_measured) {
             let seconds = (at - injected).as_seconds_f64().max(0.0);
             self.status.time_to_recover_seconds = Some((seconds * 1_000.0).round() / 1_000.0);
@@ -131,6 +131,9 @@ impl InjectionMachine<'_> {
         self.status.recovered_at = healthy_at;
         let has_recovery = self.plan.is_ok_and(|plan| plan.recovery.is_some());
         let (reason, message) = match self.status.termination_reason.as_str() {
+            "" if self.pending_effect().is_some() => {
+                (reason::NO_EFFECT, "The fault has ended, but the condition in spec.effect was never true")
+            }
             "" if has_recovery => (reason::RECOVERED, "The fault has ended and the system is healthy"),
             "" => (reason::RECOVERED, "The fault has ended"),
             reason::ABORTED => (reason::ABORTED, "The injection was aborted"),

@@ -45,7 +45,7 @@ pub(super) fn update(machine: &mut InjectionMachine<'_>) {
     let not_injected = phase.is_final() && !was_injected;
     let recovered = match phase {
         // Without a fault, a client that waits for the recovery must not succeed.
-        _ if not_injected => False,
+        _ if not_injected || machine.status.reason == reason::NO_EFFECT => False,
         InjectionPhase::Failed if has_remaining_fault || machine.status.termination_reason.is_empty() => False,
         InjectionPhase::Recovered | InjectionPhase::Failed | InjectionPhase::Skipped => True,
         InjectionPhase::Pending => Unknown,

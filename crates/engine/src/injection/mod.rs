@@ -23,7 +23,8 @@ use soak_api::{
 use soak_plan::{
     ObjectEvent, ObjectEventType, PlanError,
     injection::{
-        EntryObservation, InjectionEffect, InjectionObservations, InjectionPlan, RecoveryState, TargetSearch, fields,
+        EntryObservation, InjectionEffect, InjectionObservations, InjectionPlan, RecoveryState, SystemState,
+        TargetSearch, fields,
     },
 };
 
@@ -35,6 +36,8 @@ const TOXIPROXY_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 /// Time after which a field that another client has removed counts as changed by that client. Clients can replace a map or a list item in two
 /// steps, and create it again with the value of the fault.
 const REMOVAL_CONFIRMATION_TIME: TimeDelta = TimeDelta::seconds(5);
+/// Interval in which the condition in `spec.effect` is evaluated.
+const EFFECT_CHECK_INTERVAL: TimeDelta = TimeDelta::milliseconds(500);
 /// Time after which a revert that still fails is reported.
 const REVERT_FAILURE_TIME: TimeDelta = TimeDelta::minutes(1);
 /// Time that the operator tries to revert a fault on a cluster after its credentials changed to another cluster.
@@ -87,6 +90,7 @@ impl InjectionMachine<'_> {
         }
         self.status.queued_at.get_or_insert(self.now);
         self.correct_times();
+        self.status.effect_observed_at = self.status.effect_observed_at.or(self.observations.effect_observed_at);
         loop {
             let before = self.status.phase;
             match before {
@@ -287,6 +291,10 @@ impl InjectionMachine<'_> {
             return self.start_reverting(reason::INJECTION_TIMEOUT, Some(&message));
         }
         if !pending.is_empty() {
+            // A replacement can be ready before the target has terminated.
+            if terminating.is_some() {
+                self.check_effect();
+            }
             self.effects.extend(pending.into_iter().map(InjectionEffect::Inject));
             return;
         }
@@ -306,7 +314,15 @@ impl InjectionMachine<'_> {
         if self.revert_if_interrupted() {
             return;
         }
-        if !self.has_reached(self.status.deadline.unwrap_or(self.now)) {
+        let deadline = self.status.deadline.unwrap_or(self.now);
+        if let Some(timeout) = self.pending_effect().map(|effect| effect.timeout)
+            && self.plan.is_ok_and(|plan| plan.duration.is_zero())
+            && !self.has_reached(deadline + timeout.as_chrono())
+        {
+            return self.check_effect();
+        }
+        if !self.has_reached(deadline) {
+            self.check_effect();
             let revertible =
                 |(index, entry): (usize, &JournalEntry)| (entry.revert != RevertAction::Nothing).then_some(index);
             let revertible: Vec<usize> = self.status.journal.iter().enumerate().filter_map(revertible).collect();
@@ -440,6 +456,19 @@ impl InjectionMachine<'_> {
                 self.set_message(reason::RECOVERING, &detail);
                 self.effects.push(InjectionEffect::CheckRecovery);
             }
+        }
+    }
+
+    /// Returns the effect in the spec, unless the fault already had it.
+    fn pending_effect(&self) -> Option<&SystemState> {
+        self.plan.ok()?.effect.as_ref().filter(|_| self.status.effect_observed_at.is_none())
+    }
+
+    /// Requests an evaluation of the pending effect, and schedules the next one.
+    fn check_effect(&mut self) {
+        if self.pending_effect().is_some() {
+            self.effects.push(InjectionEffect::CheckEffect);
+            self.has_reached(self.now + EFFECT_CHECK_INTERVAL);
         }
     }
 

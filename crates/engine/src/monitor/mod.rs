@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::{Value, json};
 
-use super::{Context, clusters, run};
+use super::{Context, clusters, faults, run};
 use soak_analysis::{Bucket, Series};
 use soak_api::{
     ConditionStatus, SoakRun,
@@ -47,20 +47,33 @@ pub fn scope(plan: &Plan, run: &SoakRun, attempt: u32) -> Scope {
 pub(super) fn variable(plan: &Plan, status: &SoakRunStatus, observations: &Observations) -> Value {
     let statuses = status.alerts.iter().flat_map(|alerts| &alerts.monitors);
     let summarize = |monitor: &MonitorPlan| {
-        let stored = statuses.clone().find(|it| it.name == monitor.name).cloned().unwrap_or_default();
-        let mut series = run_series(&stored, monitor);
-        if let Some(observation) = observations.monitors.get(&monitor.name) {
-            let from = stored.series_end.map_or(i64::MIN, |at| at.timestamp_millis());
-            series.merge_range(&observation.series, from, i64::MAX);
-        }
-        let mut summary = json!({"samples": 0, "alerts": stored.fired});
+        let fired = statuses.clone().find(|it| it.name == monitor.name).map_or(0, |it| it.fired);
+        let (series, _) = samples(monitor, status, &observations.monitors);
+        let mut summary = json!({"samples": 0, "alerts": fired});
         if let Some(total) = series.total() {
             let Bucket { count, min, mean, max, index: _ } = total;
-            summary = json!({"samples": count, "minimum": min, "mean": mean, "maximum": max, "alerts": stored.fired});
+            summary = json!({"samples": count, "minimum": min, "mean": mean, "maximum": max, "alerts": fired});
         }
         (monitor.name.clone(), summary)
     };
     plan.monitors.iter().map(summarize).collect::<serde_json::Map<_, _>>().into()
+}
+
+/// Returns the samples of a monitor since the start of the run, and those of each pod.
+pub fn samples(
+    monitor: &MonitorPlan,
+    status: &SoakRunStatus,
+    observations: &BTreeMap<String, MonitorObservation>,
+) -> (Series, PodSeries) {
+    let mut statuses = status.alerts.iter().flat_map(|alerts| &alerts.monitors);
+    let stored = statuses.find(|it| it.name == monitor.name).cloned().unwrap_or_default();
+    let (mut series, mut pods) = (run_series(&stored, monitor), pod_series(&stored, monitor));
+    if let Some(observation) = observations.get(&monitor.name) {
+        let from = stored.series_end.map_or(i64::MIN, |at| at.timestamp_millis());
+        series.merge_range(&observation.series, from, i64::MAX);
+        pods.merge_range(&observation.pods, from, i64::MAX);
+    }
+    (series, pods)
 }
 
 /// Returns the name of the cluster that a monitor observes. `None` stands for the operator's cluster.
@@ -274,7 +287,12 @@ pub fn was_firing_during(alert: &Alert, from: DateTime<Utc>, until: DateTime<Utc
 }
 
 /// Returns the failure of a cycle during which an alert fired.
-pub(super) fn cycle_failure(section: &SectionStatus, status: &SoakRunStatus, now: DateTime<Utc>) -> Option<Failure> {
+pub(super) fn cycle_failure(
+    plan: &Plan,
+    section: &SectionStatus,
+    status: &SoakRunStatus,
+    now: DateTime<Utc>,
+) -> Option<Failure> {
     let alerts = status.alerts.as_ref().filter(|_| section.section == SectionKind::Cycle)?;
     let alert = alerts
         .items
@@ -283,6 +301,7 @@ pub(super) fn cycle_failure(section: &SectionStatus, status: &SoakRunStatus, now
     Some(Failure {
         reason: reason::ALERT_FIRING.into(),
         message: text::cut(&describe_alert(alert), text::MESSAGE),
+        injection: faults::find_active(plan, section, alert.since, alert.since),
         ..Failure::default()
     })
 }
@@ -312,14 +331,14 @@ pub(super) fn archive_section(plan: &Plan, until: DateTime<Utc>, status: &mut So
 }
 
 /// Returns the samples of the run from the status. Samples that can't be parsed are dropped.
-pub fn run_series(stored: &MonitorStatus, monitor: &MonitorPlan) -> Series {
+fn run_series(stored: &MonitorStatus, monitor: &MonitorPlan) -> Series {
     Series::from_text(&stored.series, STATUS_BUCKETS)
         .filter(|series| !series.is_empty())
         .unwrap_or_else(|| Series::new(STATUS_BUCKETS, bucket_width(monitor)))
 }
 
 /// Returns the samples of each pod from the status.
-pub fn pod_series(stored: &MonitorStatus, monitor: &MonitorPlan) -> PodSeries {
+fn pod_series(stored: &MonitorStatus, monitor: &MonitorPlan) -> PodSeries {
     PodSeries::from_text(&stored.pods, STATUS_BUCKETS, bucket_width(monitor))
 }
 

@@ -1,6 +1,7 @@
 //! Tests of the state machine of runs with a simulated cluster and clock.
 
 mod checkpoint;
+mod checks;
 mod clock_skew;
 mod clusters;
 mod completion;

@@ -198,6 +198,13 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
             .collect::<Vec<_>>()
             .join(": "),
     });
+    let checks = status.check_results().iter().map(|check| Row {
+        depth: 1,
+        name: check.status.name.clone(),
+        state: check.status.outcome.as_str().into(),
+        time: String::new(),
+        details: check.status.message.clone(),
+    });
     let groups = [
         section.map(|section| section_rows(run, section, now)).unwrap_or_default(),
         with_title(
@@ -205,6 +212,7 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
             injections.iter().filter(is_current).map(|injection| injection_row(injection, now)).collect(),
         ),
         with_title("Alerts", alerts.collect()),
+        with_title("Checks", checks.collect()),
     ];
     let all = || groups.iter().flatten();
     let width = |text: &str| text.chars().count();

@@ -508,7 +508,8 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
         }
         ClusterCommand::Compare { before, after, json, exit_code } => {
             let (old, new) = (read_records(cluster, &before, None).await?, read_records(cluster, &after, None).await?);
-            let rows = report::compare(&report::series(&old.cycles), &report::series(&new.cycles));
+            let rows =
+                report::compare(&report::series(&old.cycles), &report::series(&new.cycles), report::SIGNIFICANCE);
             if json {
                 print_data(&rows, DataFormat::Json)?;
             } else {
@@ -523,7 +524,7 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
             if json {
                 print_data(&rows, DataFormat::Json)?;
             } else {
-                print(&text::format_trend(&rows, summaries.len()))?;
+                print(&text::format_trend(&rows, &summaries))?;
             }
             Ok(ExitCode::SUCCESS)
         }

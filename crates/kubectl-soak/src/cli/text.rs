@@ -4,7 +4,10 @@ use chrono::{DateTime, Utc};
 
 use super::table::format_table;
 use crate::report::{ChangeVerdict, ComparisonReport, RunRecords, TrendChange, TrendReport, format};
-use soak_api::status::Outcome;
+use soak_api::{records::SummaryRecord, status::Outcome};
+
+/// Maximum number of runs in a chart.
+const CHART_RUNS: usize = 60;
 
 /// Returns the time between two points in time, in whole seconds.
 pub(super) fn elapsed(from: DateTime<Utc>, to: DateTime<Utc>) -> String {
@@ -44,8 +47,36 @@ pub(super) fn format_comparison(rows: &[ComparisonReport]) -> String {
     )
 }
 
+/// Returns a chart of each metric, the checks of the latest run, and the changes.
+pub(super) fn format_trend(rows: &[TrendReport], runs: &[SummaryRecord]) -> String {
+    let charts: Vec<Vec<String>> = rows.iter().map(chart_row).collect();
+    let mut parts = vec![format_table(&["METRIC", "MIN", "MAX", "LATEST", "RUNS (| MARKS A CHANGE)"], &charts)];
+    if let Some(latest) = runs.iter().max_by_key(|run| run.started_at).filter(|run| !run.checks.is_empty()) {
+        let checks = latest.checks.iter().map(|check| check.status.clone());
+        let checks: Vec<Vec<String>> = checks.map(|it| vec![it.name, it.outcome.as_str().into(), it.message]).collect();
+        parts.push(format_table(&["CHECK", "OUTCOME", "RESULT OF THE LATEST RUN"], &checks));
+    }
+    parts.push(format_changes(rows, runs.len()));
+    parts.join("\n")
+}
+
+/// Returns a row whose last cell has one bar for each of the latest runs.
+fn chart_row(row: &TrendReport) -> Vec<String> {
+    let first = row.values.len().saturating_sub(CHART_RUNS);
+    let values = &row.values[first..];
+    let [min, max] = [f64::min, f64::max].map(|select| values.iter().copied().reduce(select).unwrap_or_default());
+    let mut chart = String::new();
+    for (index, value) in (first..).zip(values) {
+        chart.extend(row.changes.iter().filter(|change| change.index == index).map(|_| '|'));
+        let bar = ('▁'..='█').zip(1_u8..).find(|(_, eighths)| value - min <= (max - min) * f64::from(*eighths) / 8.0);
+        chart.push(bar.map_or('█', |(bar, _)| bar));
+    }
+    let numbers = [min, max, values.last().copied().unwrap_or_default()].map(|it| format::value(it, &row.unit));
+    [row.name.clone()].into_iter().chain(numbers).chain([chart]).collect()
+}
+
 /// Returns a table of the changes and a one-sentence summary.
-pub(super) fn format_trend(rows: &[TrendReport], runs: usize) -> String {
+fn format_changes(rows: &[TrendReport], runs: usize) -> String {
     let cells = |row: &TrendReport, change: &TrendChange| {
         let relative = (change.before != 0.0).then(|| (change.after - change.before) / change.before.abs());
         vec![
@@ -110,6 +141,14 @@ pub(super) fn format_cycles(run: &RunRecords) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn chart_marks_change() {
+        let change = TrendChange { run: "c".into(), index: 2, started_at: None, before: 1.5, after: 9.0, p_value: 0.0 };
+        let (name, unit, values) = ("cycle".into(), "s".into(), vec![1.0, 2.5, 9.0, 8.0]);
+        let row = TrendReport { name, unit, runs: 4, values, insufficient_data: false, changes: vec![change] };
+        assert_eq!(chart_row(&row), ["cycle", "1 s", "9 s", "8 s", "▁▂|█▇"]);
+    }
 
     #[test]
     fn comparison_ends_with_summary() {

@@ -6,7 +6,7 @@
 use super::{document::Report, records::RunRecords};
 use soak_api::{
     records::{CycleRecord, StepRecord},
-    status::{Failure, Outcome, RunPhase, SectionKind, StepState},
+    status::{CheckStatus, Failure, Outcome, RunPhase, SectionKind, StepState},
 };
 
 /// Test cases of a section, or of the run itself.
@@ -44,7 +44,7 @@ pub(super) fn section_name(record: &CycleRecord) -> String {
     }
 }
 
-/// Returns the test cases of all sections. If no section explains the verdict, the run has its own test case.
+/// Returns the test cases of all sections and checks. If none of them explains the verdict, the run has its own test case.
 pub(super) fn test_suites<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<TestSuite<'a>> {
     let mut suites: Vec<TestSuite<'_>> =
         run.sections().map(|section| TestSuite { section: Some(section), cases: section_cases(section) }).collect();
@@ -56,18 +56,24 @@ pub(super) fn test_suites<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<Te
         _ => return suites,
     };
     let has_succeeded = outcome == Outcome::Succeeded;
-    if !run.sections().any(|section| (section.outcome == Outcome::Succeeded) == has_succeeded) {
-        let case = TestCase {
+    let mut cases: Vec<TestCase<'_>> = report.checks.iter().map(|check| check_case(&check.status)).collect();
+    let mut outcomes = run.sections().map(|it| it.outcome).chain(report.checks.iter().map(|it| it.status.outcome));
+    if !outcomes.any(|outcome| (outcome == Outcome::Succeeded) == has_succeeded) {
+        cases.push(TestCase {
             phase: None,
             name: "(run)",
             outcome: Some(outcome),
             reason: &verdict.reason,
             message: &verdict.message,
             step: None,
-        };
-        suites.push(TestSuite { section: None, cases: vec![case] });
+        });
     }
+    suites.extend((!cases.is_empty()).then_some(TestSuite { section: None, cases }));
     suites
+}
+
+fn check_case(CheckStatus { name, outcome, message }: &CheckStatus) -> TestCase<'_> {
+    TestCase { phase: Some("checks"), name, outcome: Some(*outcome), reason: outcome.as_str(), message, step: None }
 }
 
 fn section_cases(section: &CycleRecord) -> Vec<TestCase<'_>> {

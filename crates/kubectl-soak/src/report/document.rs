@@ -5,8 +5,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use soak_api::{
+    criteria::Statistic,
     records::{AlertRecord, Environment, Provenance, RunRef, SuccessRate, Verdict},
-    status::{CycleCounts, SectionKind},
+    status::{CheckResult, CycleCounts, Outcome, SectionKind},
 };
 
 /// Version of the report format. Within a version, fields can be added, but not changed or removed.
@@ -181,6 +182,9 @@ pub struct FailureGroup {
     pub reason: String,
     /// Message of the latest failure.
     pub message: String,
+    /// Name of the injection during whose fault or recovery the failures occurred.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub injection: Option<String>,
     /// Number of failures in the stored records.
     pub count: usize,
     /// Fraction of the cycles that failed in this way. Unset if records are missing.
@@ -323,6 +327,12 @@ pub struct Report {
     /// Fraction of the cycles that succeeded. Inconclusive cycles are not counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub success_rate: Option<SuccessRate>,
+    /// Results of checks and coverage conditions, as in the status of the run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checks: Vec<CheckResult>,
+    /// Largest adjusted p-value of a finding. All findings together have a probability of 0.05 for a false alarm.
+    #[serde(default)]
+    pub significance: f64,
     /// Statistics of durations and numeric outputs.
     pub metrics: Vec<MetricReport>,
     /// Groups of similar failures, most frequent first.
@@ -351,6 +361,15 @@ pub struct Report {
     pub provenance: Option<Provenance>,
     /// Versions and parameters of the run.
     pub environment: Environment,
+}
+
+impl Report {
+    /// Returns whether a check has evaluated this statistic without failing. A finding about it would contradict the verdict.
+    pub(super) fn allows(&self, metric: &str, statistic: Statistic) -> bool {
+        let mut checks =
+            self.checks.iter().filter(|it| it.status.outcome != Outcome::Failed && it.evidence.value.is_some());
+        checks.any(|it| it.evidence.metric == metric && it.evidence.statistic == Some(statistic))
+    }
 }
 
 /// Returns the JSON Schema of [`Report`] with the name of its file in `docs/schemas`.

@@ -20,10 +20,8 @@ use soak_api::{
 const MAX_CYCLES: usize = 50;
 /// Maximum number of log lines that a report shows.
 const LOG_LINES: usize = 20;
-/// Significance level of correlations.
-const SIGNIFICANCE: f64 = 0.05;
 
-/// Groups the failures by section, phase, step, reason and message, most frequent first. Numbers in messages are ignored.
+/// Groups the failures by section, phase, step, reason, injection and message, most frequent first. Numbers in messages are ignored.
 pub(super) fn group_failures(run: &RunRecords) -> Vec<FailureGroup> {
     let failed = run.sections().filter(|record| record.outcome == Outcome::Failed);
     let mut groups = group(failed.flat_map(|record| describe_failures(record).map(move |failure| (record, failure))));
@@ -81,13 +79,14 @@ pub(super) fn failed_attempts(step: &StepRecord) -> impl Iterator<Item = &Previo
 }
 
 fn group<'a>(failures: impl Iterator<Item = (&'a CycleRecord, FailureGroup)>) -> Vec<FailureGroup> {
-    let mut groups: BTreeMap<(SectionKind, String, String, String, String), FailureGroup> = BTreeMap::new();
+    let mut groups: BTreeMap<_, FailureGroup> = BTreeMap::new();
     for (record, found) in failures {
         let key = (
             found.section,
             found.phase.clone(),
             found.step.clone(),
             found.reason.clone(),
+            found.injection.clone(),
             message_pattern(&found.message),
         );
         let group = groups.entry(key).or_default();
@@ -109,7 +108,8 @@ fn group<'a>(failures: impl Iterator<Item = (&'a CycleRecord, FailureGroup)>) ->
 
 /// Returns the failure that ended a section, and those of its other steps.
 fn describe_failures(record: &CycleRecord) -> impl Iterator<Item = FailureGroup> {
-    let first = describe_failure(record);
+    let injection = record.failure.as_ref().and_then(|failure| failure.injection.clone());
+    let first = FailureGroup { injection, ..describe_failure(record) };
     let steps = record.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
     let others = steps.filter(|(phase, step)| {
         step.outcome == Some(Outcome::Failed) && (&phase.name, &step.name) != (&first.phase, &first.step)
@@ -235,7 +235,7 @@ pub(super) fn find_missing_faults(run: &RunRecords) -> Vec<MissingFault> {
 ///
 /// Records that the retention has deleted don't distort the result: odds ratios and the exact test are valid even if successful and failed
 /// cycles are sampled at different rates.
-pub(super) fn find_correlations(run: &RunRecords) -> Vec<DependenceReport> {
+pub(super) fn find_correlations(run: &RunRecords, significance: f64) -> Vec<DependenceReport> {
     let is_conclusive = |cycle: &&CycleRecord| cycle.outcome != Outcome::Inconclusive;
     let failed = |cycle: &CycleRecord| cycle.outcome == Outcome::Failed;
     let cycles = || run.cycles.iter().filter(is_conclusive);
@@ -248,18 +248,21 @@ pub(super) fn find_correlations(run: &RunRecords) -> Vec<DependenceReport> {
         .filter(|(_, outcome)| *outcome != Outcome::Inconclusive)
         .map(|(node, outcome)| (node, outcome == Outcome::Failed))
         .collect();
-    let mut found = significant_rows("hour", &associations(&hours), |hour| format!("{hour:02}:00 UTC"));
+    let mut found = to_rows("hour", &associations(&hours), |hour| format!("{hour:02}:00 UTC"));
     // If two clusters swap roles, each assignment has the inverse correlation of the other one. Only the worse assignment is reported.
     let worse: Vec<_> =
         associations(&roles).into_iter().filter(|it| failure_rate(it.inside) > failure_rate(it.outside)).collect();
-    found.extend(significant_rows("roles", &worse, |roles| {
+    found.extend(to_rows("roles", &worse, |roles| {
         let assignments: Vec<String> = roles.iter().map(|(role, target)| format!("{role} {target}")).collect();
         assignments.join(", ")
     }));
     // Cycles without an injection have the inverse correlation.
     let with: Vec<_> = associations(&injections).into_iter().filter(|it| it.group).collect();
-    found.extend(significant_rows("injection", &with, |_| "cycles with an injection".to_owned()));
-    found.extend(significant_rows("node", &associations(&nodes), |node| (*node).to_owned()));
+    found.extend(to_rows("injection", &with, |_| "cycles with an injection".to_owned()));
+    found.extend(to_rows("node", &associations(&nodes), |node| (*node).to_owned()));
+    // Hours, roles, injections and nodes share the significance, as far as the run has them.
+    let kinds = found.chunk_by(|a, b| a.on == b.on).fold(0.0, |count, _| count + 1.0);
+    found.retain(|row| row.adjusted <= significance / kinds);
     found.sort_by(|a, b| a.p_value.total_cmp(&b.p_value));
     found
 }
@@ -269,9 +272,9 @@ fn failure_rate(failures: Failures) -> f64 {
     failures.failed as f64 / failures.trials.max(1) as f64
 }
 
-fn significant_rows<K>(on: &str, found: &[Association<K>], name: impl Fn(&K) -> String) -> Vec<DependenceReport> {
-    let significant = found.iter().filter(|association| association.adjusted <= SIGNIFICANCE);
-    significant
+fn to_rows<K>(on: &str, found: &[Association<K>], name: impl Fn(&K) -> String) -> Vec<DependenceReport> {
+    found
+        .iter()
         .map(|association| DependenceReport {
             on: on.to_owned(),
             group: name(&association.group),

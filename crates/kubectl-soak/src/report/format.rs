@@ -3,97 +3,9 @@
 use super::document::{
     ChangeVerdict, ComparisonReport, DriftDirection, Estimate, MetricReport, MissingFault, Report, UsageReport,
 };
-use soak_api::{records::SuccessRate, status::RunPhase};
+use soak_api::{criteria::Statistic, format::bytes, records::SuccessRate, status::RunPhase};
 
-/// Formats a number with about three significant digits.
-pub fn number(value: f64) -> String {
-    let magnitude = value.abs();
-    if !value.is_finite() {
-        return "–".to_owned();
-    }
-    if magnitude >= 1e15 || (magnitude > 0.0 && magnitude < 1e-4) {
-        return format!("{value:.2e}");
-    }
-    let digits = match magnitude {
-        _ if magnitude >= 100.0 || magnitude == 0.0 => 0,
-        _ if magnitude >= 10.0 => 1,
-        _ if magnitude >= 1.0 => 2,
-        _ if magnitude >= 0.1 => 3,
-        _ if magnitude >= 0.01 => 4,
-        _ => 5,
-    };
-    let text = format!("{value:.digits$}");
-    let text = if digits > 0 { text.trim_end_matches('0').trim_end_matches('.') } else { &text };
-    if text == "-0" { "0".to_owned() } else { group_thousands(text) }
-}
-
-/// Inserts narrow spaces between groups of three digits.
-fn group_thousands(text: &str) -> String {
-    let (sign, digits) = text.strip_prefix('-').map_or(("", text), |rest| ("−", rest));
-    let (whole, fraction) = digits.split_once('.').map_or((digits, None), |(whole, rest)| (whole, Some(rest)));
-    let mut result = sign.to_owned();
-    for (index, digit) in whole.chars().enumerate() {
-        if index > 0 && whole.len() > 4 && (whole.len() - index).is_multiple_of(3) {
-            result.push('\u{202f}');
-        }
-        result.push(digit);
-    }
-    if let Some(fraction) = fraction {
-        result.push('.');
-        result.push_str(fraction);
-    }
-    result
-}
-
-/// Formats a duration in seconds: `850 ms`, `12.3 s`, `4 min 05 s`, `3 h 20 min`.
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "larger durations are formatted as numbers"
-)]
-pub fn duration(seconds: f64) -> String {
-    if seconds < 0.0 {
-        return format!("−{}", duration(-seconds));
-    }
-    if !seconds.is_finite() || seconds >= 1e9 {
-        return format!("{} s", number(seconds));
-    }
-    if seconds == 0.0 {
-        return "0 s".to_owned();
-    }
-    if seconds < 1.0 {
-        return format!("{} ms", number(seconds * 1_000.0));
-    }
-    if seconds < 99.95 {
-        return format!("{} s", number(seconds));
-    }
-    let whole = seconds.round() as u64;
-    let (hours, minutes, rest) = (whole / 3_600, whole / 60 % 60, whole % 60);
-    match (hours, minutes, rest) {
-        (0, _, 0) => format!("{minutes} min"),
-        (0, ..) => format!("{minutes} min {rest:02} s"),
-        (1..=47, 0, _) => format!("{hours} h"),
-        (1..=47, ..) => format!("{hours} h {minutes:02} min"),
-        _ => format!("{} d {:02} h", hours / 24, hours % 24),
-    }
-}
-
-/// Formats a value with its unit: `s` for seconds, `B` for bytes, or none.
-pub fn value(value: f64, unit: &str) -> String {
-    match unit {
-        "s" => duration(value),
-        "B" => bytes(value),
-        _ => number(value),
-    }
-}
-
-/// Formats a number of bytes: `512 B`, `48 MiB`, `1.5 GiB`.
-fn bytes(value: f64) -> String {
-    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
-    let unit = units.into_iter().map(|(power, name)| (2_f64.powi(power), name)).find(|(size, _)| value.abs() >= *size);
-    let (size, name) = unit.unwrap_or((1.0, "B"));
-    format!("{} {name}", number(value / size))
-}
+pub use soak_api::format::{duration, number, value};
 
 /// Formats a fraction as a percentage. Values near 0 % and 100 % have one more digit, unless it is zero.
 pub fn percent(share: f64) -> String {
@@ -117,12 +29,7 @@ pub fn signed(change: f64, unit: &str) -> String {
 
 /// Formats a confidence interval: `3 s to 5 s`, `at least 3 s`.
 pub fn interval(estimate: &Estimate, unit: &str) -> String {
-    match (estimate.low, estimate.high) {
-        (Some(low), Some(high)) => format!("{} to {}", value(low, unit), value(high, unit)),
-        (Some(low), None) => format!("at least {}", value(low, unit)),
-        (None, Some(high)) => format!("at most {}", value(high, unit)),
-        (None, None) => "too few values".to_owned(),
-    }
+    soak_api::format::interval(estimate.low, estimate.high, unit)
 }
 
 pub fn p_value(p: f64) -> String {
@@ -161,6 +68,10 @@ pub fn success_summary(report: &Report) -> String {
         ),
         None => format!("{} of {ended} cycles succeeded", counts.succeeded),
     };
+    if counts.failures_during_faults > 0 {
+        text =
+            format!("{text}; {} of {} failures occurred during a fault", counts.failures_during_faults, counts.failed);
+    }
     if counts.inconclusive > 0 {
         let word = if counts.inconclusive == 1 { "cycle was" } else { "cycles were" };
         text = format!("{text}; {} {word} inconclusive", counts.inconclusive);
@@ -184,7 +95,7 @@ pub fn findings(report: &Report) -> Vec<String> {
     let mut found: Vec<String> = missing_faults(report).take(5).collect();
     if let Some(baseline) = &report.baseline {
         let changed = baseline.metrics.iter().filter(|row| has_changed(row)).collect::<Vec<_>>();
-        found.extend(changed.iter().take(5).map(|row| {
+        found.extend(changed.iter().filter(|row| !report.allows(&row.name, Statistic::Change)).take(5).map(|row| {
             let relative_change = row.relative.map(|share| format!(" ({})", signed_percent(share))).unwrap_or_default();
             format!(
                 "{} is {} than in {}: {} instead of {}{relative_change}.",
@@ -195,7 +106,7 @@ pub fn findings(report: &Report) -> Vec<String> {
                 value(row.before.unwrap_or_default(), &row.unit),
             )
         }));
-        if changed.is_empty() {
+        if changed.is_empty() && report.checks.iter().all(|it| it.evidence.statistic != Some(Statistic::Change)) {
             let count = |verdict| baseline.metrics.iter().filter(|row| row.verdict == verdict).count();
             let parts = [
                 (ChangeVerdict::Same, "did not change significantly"),
@@ -209,8 +120,10 @@ pub fn findings(report: &Report) -> Vec<String> {
             found.push(format!("No metric differs significantly from {}{parts}.", baseline.run.name));
         }
     }
-    found.extend(report.usage.iter().filter_map(growth).take(5).map(|sentence| format!("{sentence}.")));
-    let drifting = report.metrics.iter().filter_map(drift_sentence);
+    let is_unexpected = |metric: &str| !report.allows(metric, Statistic::GrowthPerHour);
+    let usage = report.usage.iter().filter(|it| is_unexpected(&format!("monitors.{}.{}", it.monitor, it.resource)));
+    found.extend(usage.filter_map(growth).take(5).map(|sentence| format!("{sentence}.")));
+    let drifting = report.metrics.iter().filter(|it| is_unexpected(&it.name)).filter_map(drift_sentence);
     found.extend(drifting.take(5));
     found.extend(report.correlations.iter().take(3).map(|it| {
         format!(

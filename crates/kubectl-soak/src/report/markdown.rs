@@ -6,7 +6,7 @@ use super::{
     document::{ComparisonReport, FailureGroup, MetricReport, Report},
     format,
 };
-use soak_api::status::RunPhase;
+use soak_api::status::{CheckStatus, RunPhase};
 
 /// Maximum number of rows in a table.
 const MAX_ROWS: usize = 25;
@@ -31,6 +31,7 @@ pub(super) fn render(report: &Report) -> String {
     for finding in format::findings(report) {
         add_line(&mut out, format_args!("- {}", escape(&finding)));
     }
+    add_checks(&mut out, report);
     add_counts(&mut out, report);
     add_comparison(&mut out, report);
     add_failures(&mut out, "Failures", &report.failures);
@@ -44,6 +45,15 @@ pub(super) fn render(report: &Report) -> String {
 fn add_line(out: &mut String, text: std::fmt::Arguments<'_>) {
     // Writing to a string can't fail.
     let _ = writeln!(out, "{text}");
+}
+
+fn add_checks(out: &mut String, report: &Report) {
+    if !report.checks.is_empty() {
+        add_line(out, format_args!("\n| check | outcome | result |\n| --- | --- | --- |"));
+    }
+    for CheckStatus { name, outcome, message } in report.checks.iter().map(|check| &check.status) {
+        add_line(out, format_args!("| {} | {} | {} |", escape(name), outcome.as_str(), escape(message)));
+    }
 }
 
 fn add_counts(out: &mut String, report: &Report) {
@@ -124,7 +134,12 @@ fn add_failures(out: &mut String, title: &str, groups: &[FailureGroup]) {
                 "| {} | {} | {} | {} | {} |",
                 group.count,
                 escape(&location.join("/")),
-                escape(&group.reason),
+                escape(
+                    &group
+                        .injection
+                        .iter()
+                        .fold(group.reason.clone(), |reason, name| format!("{reason} during the fault {name}"))
+                ),
                 escape(&group.message),
                 newest.join(", ")
             ),

@@ -27,6 +27,7 @@ mod tests;
 
 use soak_analysis::success_interval;
 use soak_api::{
+    criteria::{MAX_CHECKS, MAX_COVERAGE},
     records::{SuccessRate, SummaryRecord, Verdict},
     status::{CycleCounts, RunPhase, SoakRunStatus},
 };
@@ -37,7 +38,7 @@ pub use document::{
 };
 pub use records::RunRecords;
 pub use series::{Series, series};
-pub use statistics::compare;
+pub use statistics::{SIGNIFICANCE, compare};
 pub use trend::{TrendChange, TrendReport, trend};
 
 /// Failure to render a report.
@@ -59,6 +60,7 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
     let all = series(&run.cycles);
     let cycles = run.counts();
     let before = baseline.map(|records| series(&records.cycles)).unwrap_or_default();
+    let significance = statistics::significance(run, baseline.is_some());
     let mut report = Report {
         run: run.run.clone(),
         verdict: verdict(run),
@@ -71,15 +73,27 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
         stored: run.cycles.len(),
         corrupt_records: run.corrupt_records.clone(),
         success_rate: success_rate(run, &cycles),
-        metrics: statistics::describe_metrics(&all),
+        checks: run
+            .summary
+            .iter()
+            .flat_map(|summary| &summary.checks)
+            .take(MAX_CHECKS + MAX_COVERAGE)
+            .cloned()
+            .collect(),
+        significance,
+        metrics: statistics::describe_metrics(&all, significance),
         failures: failures::group_failures(run),
         tolerated_failures: failures::group_tolerated_failures(run),
         steps: failures::unreliable_steps(run),
         missing_faults: failures::find_missing_faults(run),
-        correlations: failures::find_correlations(run),
-        baseline: baseline.map(|records| statistics::compare_with_baseline(run, &cycles, &all, records, &before)),
+        correlations: failures::find_correlations(run, significance),
+        baseline: baseline
+            .map(|records| statistics::compare_with_baseline(run, &cycles, &all, records, &before, significance)),
         alerts: run.summary.iter().flat_map(|summary| summary.alerts.clone()).collect(),
-        usage: run.summary.as_ref().map_or_else(Vec::new, |summary| monitors::describe_usage(&summary.monitors)),
+        usage: run
+            .summary
+            .as_ref()
+            .map_or_else(Vec::new, |summary| monitors::describe_usage(&summary.monitors, significance)),
         provenance: run.summary.as_ref().and_then(|summary| summary.provenance.clone()),
         environment: statistics::environment(run),
         cycles,
@@ -120,6 +134,7 @@ pub fn partial_summary(run: &RunRecords, status: &SoakRunStatus) -> SummaryRecor
         started_at: status.started_at,
         finished_at: status.finished_at,
         success_rate: calculate_rate(&cycles),
+        checks: status.check_results().to_vec(),
         cycles,
         environment: statistics::environment(run),
         ..SummaryRecord::default()

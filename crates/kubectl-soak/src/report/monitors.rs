@@ -6,7 +6,7 @@ use super::{
     document::{Report, UsageReport},
     format,
     plots::{PLOT_SIZE, PLOT_X, draw_grid, value_scale},
-    statistics::{SIGNIFICANCE, describe_drift, estimate},
+    statistics::{describe_drift, estimate},
     svg::{Scale, Svg},
 };
 use soak_analysis::{Direction, Drift};
@@ -50,11 +50,11 @@ fn alert_row(report: &Report, alert: &AlertRecord) -> Value {
 }
 
 /// Returns a plot and a description of the drift for each monitor.
-pub(super) fn monitor_plots(monitors: &[MonitorRecord]) -> Vec<Value> {
+pub(super) fn monitor_plots(monitors: &[MonitorRecord], significance: f64) -> Vec<Value> {
     // The samples of different pods together show no drift.
     let monitors: Vec<&MonitorRecord> =
         monitors.iter().filter(|monitor| monitor.buckets.len() > 1 && monitor.pods.is_empty()).collect();
-    let drifts = find_drifts(monitors.iter().map(|monitor| monitor.buckets.as_slice()));
+    let drifts = find_drifts(monitors.iter().map(|monitor| monitor.buckets.as_slice()), significance);
     monitors
         .into_iter()
         .zip(&drifts)
@@ -71,12 +71,12 @@ pub(super) fn monitor_plots(monitors: &[MonitorRecord]) -> Vec<Value> {
 }
 
 /// Looks for drifts in the means of the time intervals.
-fn find_drifts<'a>(series: impl Iterator<Item = &'a [BucketRecord]>) -> Vec<Drift> {
+fn find_drifts<'a>(series: impl Iterator<Item = &'a [BucketRecord]>, significance: f64) -> Vec<Drift> {
     let means: Vec<(Vec<f64>, Vec<f64>)> =
         series.map(|buckets| buckets.iter().map(|bucket| (hours(bucket.0), f64::from(bucket.3))).unzip()).collect();
     let means: Vec<(&[f64], &[f64])> =
         means.iter().map(|(hours, means)| (hours.as_slice(), means.as_slice())).collect();
-    soak_analysis::drifts(&means, SIGNIFICANCE)
+    soak_analysis::drifts(&means, significance)
 }
 
 /// Returns the samples of all pods with their monitors and resources.
@@ -91,11 +91,11 @@ fn usage_series(
 }
 
 /// Describes the resource usage of pods.
-pub(super) fn describe_usage(monitors: &[MonitorRecord]) -> Vec<UsageReport> {
+pub(super) fn describe_usage(monitors: &[MonitorRecord], significance: f64) -> Vec<UsageReport> {
     // The load causes changes of the CPU usage, and restarts are single events.
     let can_leak = |resource: &str| matches!(resource, "memory" | "disk");
     let leaks = usage_series(monitors).filter(|(_, _, resource, _)| can_leak(resource));
-    let mut drifts = find_drifts(leaks.map(|(.., buckets)| buckets)).into_iter();
+    let mut drifts = find_drifts(leaks.map(|(.., buckets)| buckets), significance).into_iter();
     usage_series(monitors)
         .map(|(monitor, pod, resource, buckets)| {
             let drift = if can_leak(resource) { drifts.next() } else { None };

@@ -62,6 +62,7 @@ impl RunRecords {
             counts.failed += more.failed;
             counts.inconclusive += more.inconclusive;
             counts.transient_failures += more.transient_failures;
+            counts.failures_during_faults += more.failures_during_faults;
             names.push(run.run.name);
             merged.cycles.extend(run.cycles);
             merged.corrupt_records.extend(run.corrupt_records);

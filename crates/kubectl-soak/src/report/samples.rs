@@ -186,7 +186,8 @@ fn fail(cycle: &mut CycleRecord, number: u32) {
     } else {
         ("ExitCode", format!("exit code 3: <b>lost & found</b> {number} writes"))
     };
-    let failure = Failure { reason: reason.into(), message, transient: false, exit_code: Some(3), class: None };
+    let failure =
+        Failure { reason: reason.into(), message, transient: false, exit_code: Some(3), class: None, injection: None };
     let phase = &mut cycle.phases[2];
     phase.outcome = Outcome::Failed;
     phase.failure = Some(failure.clone());

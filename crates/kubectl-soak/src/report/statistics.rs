@@ -15,10 +15,20 @@ use soak_api::{records::Environment, status::CycleCounts};
 
 /// Confidence level of all intervals except that of the success rate, which the run can set.
 pub(super) const CONFIDENCE: f64 = 0.95;
-/// Probability of reporting a drift of any metric if no metric drifts.
-pub(super) const SIGNIFICANCE: f64 = 0.05;
+/// Probability that a report, a comparison or a trend has any false finding.
+pub const SIGNIFICANCE: f64 = 0.05;
 /// Maximum number of outliers that a metric lists.
 const MAX_OUTLIERS: usize = 50;
+
+/// Returns the significance of each analysis of a report. The analyses that have data share [`SIGNIFICANCE`] equally.
+pub(super) fn significance(run: &RunRecords, has_baseline: bool) -> f64 {
+    let monitors = || run.summary.iter().flat_map(|summary| &summary.monitors);
+    let has_usage = monitors().any(|monitor| !monitor.pods.is_empty());
+    let has_samples = monitors().any(|monitor| monitor.pods.is_empty());
+    let optional = [has_baseline, has_usage, has_samples, run.counts().failed > 0];
+    // Each report looks for drifts of durations and outputs.
+    SIGNIFICANCE / (1.0 + optional.into_iter().map(f64::from).sum::<f64>())
+}
 
 /// Describes a metric. Returns `None` if it has no values.
 fn describe_metric(series: &Series, drift: &Drift) -> Option<MetricReport> {
@@ -68,10 +78,10 @@ pub(super) fn estimate(source: &soak_analysis::Estimate) -> Estimate {
 }
 
 /// Describes every metric that has values.
-pub(super) fn describe_metrics(series: &[Series]) -> Vec<MetricReport> {
+pub(super) fn describe_metrics(series: &[Series], significance: f64) -> Vec<MetricReport> {
     let metrics: Vec<(&[f64], &[f64])> =
         series.iter().map(|series| (series.hours.as_slice(), series.values.as_slice())).collect();
-    let drifts = soak_analysis::drifts(&metrics, SIGNIFICANCE);
+    let drifts = soak_analysis::drifts(&metrics, significance);
     series.iter().zip(&drifts).filter_map(|(series, drift)| describe_metric(series, drift)).collect()
 }
 
@@ -82,6 +92,7 @@ pub(super) fn compare_with_baseline(
     series: &[Series],
     baseline: &RunRecords,
     before: &[Series],
+    significance: f64,
 ) -> BaselineReport {
     let cycles = baseline.counts();
     BaselineReport {
@@ -89,7 +100,7 @@ pub(super) fn compare_with_baseline(
         success_p_value: soak_analysis::fisher_exact(failure_counts(counts), failure_counts(&cycles)),
         cycles,
         differences: differences(&environment(baseline), &environment(run)),
-        metrics: compare(before, series),
+        metrics: compare(before, series, significance),
     }
 }
 
@@ -105,7 +116,7 @@ pub(super) fn environment(run: &RunRecords) -> Environment {
 }
 
 /// Compares metrics by name. If only one of the runs has a metric, its result is [`ChangeVerdict::InsufficientData`].
-pub fn compare(before: &[Series], after: &[Series]) -> Vec<ComparisonReport> {
+pub fn compare(before: &[Series], after: &[Series], significance: f64) -> Vec<ComparisonReport> {
     let by_name: BTreeMap<&str, &Series> = before.iter().map(|series| (series.name.as_str(), series)).collect();
     let known = |series: &Series| after.iter().any(|other| other.name == series.name);
     let mut names: Vec<&Series> = after.iter().collect();
@@ -119,7 +130,7 @@ pub fn compare(before: &[Series], after: &[Series]) -> Vec<ComparisonReport> {
         names.push(gone);
         pairs.push((gone.runs(), &[]));
     }
-    let found = soak_analysis::compare(&pairs, &Thresholds::default());
+    let found = soak_analysis::compare(&pairs, &Thresholds { significance, ..Thresholds::default() });
     let mut rows: Vec<ComparisonReport> =
         names.into_iter().zip(found).map(|(series, it)| comparison_row(series, &it)).collect();
     let size = |row: &ComparisonReport| row.relative.map_or(0.0, f64::abs);

@@ -3,12 +3,10 @@
 use chrono::{DateTime, Utc};
 use serde::Serialize;
 
-use super::series::unit;
+use super::{series::unit, statistics::SIGNIFICANCE};
 use soak_analysis::{Changes, Search, change_points};
-use soak_api::{records::SummaryRecord, status::MAX_METRICS};
+use soak_api::{criteria::MAX_CHECKS, records::SummaryRecord, status::MAX_METRICS};
 
-/// Probability of reporting any change in a series of runs without changes.
-const SIGNIFICANCE: f64 = 0.05;
 /// Name of the success rate. No metric of a run can have this name.
 const SUCCESS_RATE: &str = "successRate";
 
@@ -16,12 +14,14 @@ const SUCCESS_RATE: &str = "successRate";
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TrendReport {
-    /// Name of the metric, or `successRate`. The value of a run is the median of the metric.
+    /// Name of the metric, `checks.NAME` or `successRate`. For a metric, the value of a run is its median.
     pub name: String,
     /// Unit of the values: `s` for durations, otherwise empty.
     pub unit: String,
     /// Number of runs with this metric.
     pub runs: usize,
+    /// Value of each run, oldest first.
+    pub values: Vec<f64>,
     /// Whether too few runs have this metric to detect changes.
     pub insufficient_data: bool,
     /// Detected changes, oldest first.
@@ -34,6 +34,8 @@ pub struct TrendReport {
 pub struct TrendChange {
     /// Name of the first run after the change.
     pub run: String,
+    /// Position of this run in the values of the metric.
+    pub index: usize,
     /// Start time of this run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub started_at: Option<DateTime<Utc>>,
@@ -60,6 +62,11 @@ pub fn trend(runs: &[SummaryRecord]) -> Vec<TrendReport> {
         if let Some(rate) = run.success_rate {
             add(SUCCESS_RATE, run, rate.rate);
         }
+        for check in run.checks.iter().take(MAX_CHECKS) {
+            if let Some(value) = check.evidence.value {
+                add(&format!("checks.{}", check.status.name), run, value);
+            }
+        }
         for metric in run.metrics.iter().take(MAX_METRICS).filter(|metric| metric.p50.is_finite()) {
             add(&metric.name, run, metric.p50);
         }
@@ -84,13 +91,14 @@ fn describe_metric(name: String, runs: &[(&SummaryRecord, f64)], search: &Search
         let Some((run, _)) = runs.get(point.index) else { continue };
         changes.push(TrendChange {
             run: run.run.name.clone(),
+            index: point.index,
             started_at: run.started_at,
             before: mean(&values[begin..point.index]),
             after: mean(&values[point.index..end]),
             p_value: point.p_value,
         });
     }
-    TrendReport { unit: unit(&name).to_owned(), runs: values.len(), insufficient_data, changes, name }
+    TrendReport { unit: unit(&name).to_owned(), runs: values.len(), values, insufficient_data, changes, name }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]

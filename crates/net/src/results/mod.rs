@@ -26,6 +26,6 @@ pub use connect::{StoreSettings, TenantClient, connect};
 pub use immutable::{ImmutableConfigMap, StoredConfigMap};
 pub use kube_error::StoreError;
 pub use objects::{ObjectStoreClient, stored_name};
-pub use records::{ConfigMapStore, RecordStore};
+pub use records::{ConfigMapStore, RecordStore, read_summary};
 pub use run_log::RunLog;
 pub use store::{DeletedRecords, Stored, StoredRecord, delete_by_uid, delete_records, read_records, store_record};

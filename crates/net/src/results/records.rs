@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use super::{
     configmap::{ConfigMapRecord, RecordPart, record_name},
     kube_error::StoreError,
+    objects::{ObjectStoreClient, record_file_name},
     store::{self, Stored, StoredRecord},
 };
 use soak_api::records::RunRef;
@@ -27,6 +28,20 @@ pub trait RecordStore: Send + Sync {
 
     /// Returns all records of a run, ordered by attempt, setup, cycles, cleanup and summary.
     fn read<'a>(&'a self, run: &'a RunRef) -> BoxFuture<'a, Result<Vec<StoredRecord>, StoreError>>;
+}
+
+/// Returns the summary of a run attempt from the object store, or from its ConfigMap if there is no object store.
+pub async fn read_summary(
+    client: Client,
+    objects: Option<&ObjectStoreClient>,
+    run: &RunRef,
+) -> Result<Option<String>, StoreError> {
+    if let Some(objects) = objects {
+        let content = objects.read_file(run, &record_file_name(RecordPart::Summary)).await?;
+        return Ok(content.and_then(|content| String::from_utf8(content).ok()));
+    }
+    let record = store::get_record(client, &run.namespace, &record_name(run, RecordPart::Summary)).await?;
+    Ok(record.map(|record| record.text))
 }
 
 /// Stores records in immutable ConfigMaps, which are deleted with the run.

@@ -8,4 +8,4 @@ mod unchanged_fields;
 
 pub use claims::{ActiveInjection, Claim, claims, find_conflict, find_overlap, find_restoring_injection};
 pub use observations::{EntryObservation, InjectionEffect, InjectionObservations, RecoveryState, TargetSearch};
-pub use plan::{InjectionPlan, ProbePlan, RecoveryPlan, TargetCount, TargetPlan, choose, draw};
+pub use plan::{InjectionPlan, ProbePlan, SystemState, TargetCount, TargetPlan, choose, draw};

@@ -115,6 +115,8 @@ pub struct InjectionObservations {
     pub cluster_id: String,
     /// States of journal entries by index.
     pub entries: BTreeMap<usize, EntryObservation>,
+    /// Time at which the condition in `spec.effect` was true.
+    pub effect_observed_at: Option<DateTime<Utc>>,
     pub recovery: RecoveryState,
     /// Description of another injection whose fault affected a target during the recovery, see [`find_overlap`](super::find_overlap).
     pub overlapping_injection: Option<String>,
@@ -140,6 +142,8 @@ pub enum InjectionEffect {
     CheckFault(usize),
     /// Revert the fault on the target of this journal entry, and verify the result.
     Revert(usize),
+    /// Evaluate the condition in `spec.effect`.
+    CheckEffect,
     CheckRecovery,
     EmitEvent(ObjectEvent),
     /// Delete the injection after `spec.ttlAfterFinished`.

@@ -10,13 +10,14 @@ use super::super::{
 };
 use soak_api::{
     Duration, FailureInjectionSpec,
-    failureinjection::{Alternative, NoTargetPolicy, Probe, Recovery, TargetSelector},
+    failureinjection::{Alternative, FaultEffect, NoTargetPolicy, Probe, Recovery, TargetSelector},
     fault::{Fault, FaultLifetime},
     selector::{self, Selector},
     step::ResourceRef,
 };
 
 const DEFAULT_STARTING_DEADLINE: Duration = Duration::from_secs(5 * 60);
+const DEFAULT_EFFECT_TIMEOUT: Duration = Duration::from_secs(30);
 const DEFAULT_RECOVERY_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// Number of matching objects to select.
@@ -63,14 +64,14 @@ pub struct TargetPlan {
     pub count: TargetCount,
 }
 
-/// Criteria for the recovery of the system.
+/// State that the system must reach: the effect of the fault, or the recovery from it.
 #[derive(Clone, Debug)]
-pub struct RecoveryPlan {
+pub struct SystemState {
     /// Object, and the condition that it must meet.
     pub object_condition: Option<(ResourceRef, Condition)>,
     /// Request that must succeed.
     pub probe: Option<ProbePlan>,
-    /// Maximum time between the end of the fault and the recovery.
+    /// Maximum time until the system has this state.
     pub timeout: Duration,
 }
 
@@ -88,7 +89,8 @@ pub struct InjectionPlan {
     pub starting_deadline: Duration,
     /// Reaction if no object matches.
     pub on_no_target: NoTargetPolicy,
-    pub recovery: Option<RecoveryPlan>,
+    pub effect: Option<SystemState>,
+    pub recovery: Option<SystemState>,
     /// Condition under which a `resource` fault is injected.
     pub success_condition: Option<Condition>,
     /// Condition under which a `resource` fault fails.
@@ -113,6 +115,7 @@ impl InjectionPlan {
             start_at: _,
             starting_deadline,
             on_no_target,
+            effect,
             recovery,
             seed: _,
             abort: _,
@@ -155,7 +158,8 @@ impl InjectionPlan {
             target,
             starting_deadline: starting_deadline.unwrap_or(DEFAULT_STARTING_DEADLINE),
             on_no_target: *on_no_target,
-            recovery: recovery.as_deref().map(parse_recovery).transpose()?,
+            effect: effect.as_deref().map(parse_effect).transpose()?,
+            recovery: recovery.as_deref().map(|it| parse_state(it, "spec.recovery")).transpose()?,
             success_condition,
             failure_condition,
         })
@@ -242,18 +246,24 @@ fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, Pl
     })
 }
 
-fn parse_recovery(recovery: &Recovery) -> Result<RecoveryPlan, PlanError> {
+fn parse_effect(effect: &FaultEffect) -> Result<SystemState, PlanError> {
+    let FaultEffect { object_ref, success_condition, probe, timeout } = effect.clone();
+    let timeout = timeout.or(Some(DEFAULT_EFFECT_TIMEOUT));
+    parse_state(&Recovery { object_ref, success_condition, probe, timeout }, "spec.effect")
+}
+
+fn parse_state(recovery: &Recovery, path: &str) -> Result<SystemState, PlanError> {
     let Recovery { object_ref, success_condition, probe, timeout } = recovery;
     let object_condition = match (object_ref, success_condition) {
         (Some(object_ref), Some(condition)) => {
-            Some((object_ref.clone(), parse_condition(condition, &["object"], "spec.recovery.successCondition")?))
+            Some((object_ref.clone(), parse_condition(condition, &["object"], &format!("{path}.successCondition"))?))
         }
         (None, None) => None,
-        _ => return Err(PlanError::new("spec.recovery", "objectRef and successCondition must be set together")),
+        _ => return Err(PlanError::new(path, "objectRef and successCondition must be set together")),
     };
-    Ok(RecoveryPlan {
+    Ok(SystemState {
         object_condition,
-        probe: probe.as_deref().map(|probe| parse_probe(probe, "spec.recovery.probe")).transpose()?,
+        probe: probe.as_deref().map(|probe| parse_probe(probe, &format!("{path}.probe"))).transpose()?,
         timeout: timeout.unwrap_or(DEFAULT_RECOVERY_TIMEOUT),
     })
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{MonitorPlan, PodSeries, Source, usage};
 use crate::expr::{Expression, Scope};
-use soak_analysis::Series;
+use soak_analysis::{Series, Sketch};
 use soak_api::{status::PodUsage, text};
 
 /// Maximum number of subjects (objects, pods or time series) per monitor.
@@ -16,6 +16,8 @@ pub const MAX_SUBJECTS: usize = 200;
 const MAX_BUCKETS: usize = 256;
 /// Maximum number of buckets for each resource of a pod between two records.
 const MAX_POD_BUCKETS: usize = 48;
+/// Maximum number of sketches between two records. The oldest ones are merged.
+const MAX_SKETCHES: usize = 16;
 /// Maximum length of a subject's name in bytes.
 const MAX_NAME_BYTES: usize = 96;
 /// Maximum length of a cause in bytes.
@@ -165,6 +167,11 @@ pub struct MonitorObservation {
     pub series: Series,
     /// Resource usage of pods that is not in the status yet.
     pub pods: PodSeries,
+    /// Result of each evaluation: 1 if an alert condition was true, otherwise 0. Empty unless a check reads the monitor.
+    pub failures: Series,
+    /// Distributions of the samples, each with the time of its latest sample. Empty unless a check reads the monitor.
+    pub sketches: Vec<(i64, Sketch)>,
+    is_checked: bool,
     /// Whether there was no evaluation yet.
     is_new: bool,
 }
@@ -179,6 +186,9 @@ impl MonitorObservation {
             error: None,
             active_conditions: BTreeMap::new(),
             failed_conditions: None,
+            failures: series.clone(),
+            sketches: Vec::new(),
+            is_checked: plan.is_checked,
             series,
             pods: PodSeries::new(MAX_POD_BUCKETS, width),
             is_new: true,
@@ -189,6 +199,25 @@ impl MonitorObservation {
     pub fn discard_before(&mut self, millis: i64) {
         self.series.discard_before(millis);
         self.pods.discard_before(millis);
+        self.failures.discard_before(millis);
+        self.sketches.retain(|(at, _)| *at > millis);
+    }
+
+    /// Adds an evaluation to the data for checks.
+    fn record_for_checks(&mut self, millis: i64, subjects: &[SubjectEvaluation]) {
+        let has_failed = subjects.iter().any(|subject| !subject.matched_rules.is_empty());
+        if has_failed || subjects.iter().all(|subject| subject.error.is_none()) {
+            self.failures.record(millis, has_failed.into());
+        }
+        let mut sketch = Sketch::default();
+        for sample in subjects.iter().filter_map(|subject| subject.sample) {
+            sketch.record(sample);
+        }
+        self.sketches.push((millis, sketch));
+        if self.sketches.len() > MAX_SKETCHES {
+            let (_, oldest) = self.sketches.remove(0);
+            self.sketches[0].1.merge(&oldest);
+        }
     }
 
     /// Returns whether the last evaluation has determined the condition of a rule for a subject.
@@ -224,6 +253,9 @@ impl MonitorObservation {
             }
             Ok(subjects) => subjects,
         };
+        if sampled && self.is_checked {
+            self.record_for_checks(now.timestamp_millis(), &subjects);
+        }
         let error = subjects.iter().find_map(|subject| subject.error.as_deref());
         let mut changed = self.set_error(now, error) || is_new;
         let before = self.active_conditions.len();

@@ -8,4 +8,5 @@ pub use evaluate::{
     ActiveCondition, MAX_SUBJECTS, MonitorError, MonitorObservation, Subject, SubjectEvaluation, evaluate,
 };
 pub use plan::{MonitorPlan, RulePlan, Source, parse};
+pub(crate) use usage::RESOURCES;
 pub use usage::{MAX_PODS, PodSeries};

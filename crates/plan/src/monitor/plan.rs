@@ -108,6 +108,8 @@ pub struct MonitorPlan {
     pub value: Option<Expression>,
     /// Alert rules. The last one reports a failing monitor.
     pub rules: Vec<RulePlan>,
+    /// Whether a check of the run reads the samples.
+    pub is_checked: bool,
 }
 
 /// Parses the monitors of a spec.
@@ -197,7 +199,7 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         severity: Severity::Warning,
         policy: AlertPolicy::Record,
     });
-    Ok(MonitorPlan { name: name.clone(), cluster: cluster.clone(), interval, source, value, rules })
+    Ok(MonitorPlan { name: name.clone(), cluster: cluster.clone(), interval, source, value, rules, is_checked: false })
 }
 
 fn parse_rule(rule: &AlertRule, variables: &VariableNames, path: &str) -> Result<RulePlan, PlanError> {

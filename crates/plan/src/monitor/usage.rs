@@ -13,7 +13,7 @@ const MAX_UID_BYTES: usize = 64;
 /// Maximum number of pods with series per monitor.
 pub const MAX_PODS: usize = 16;
 /// Resources with a series. The variable `usage` has fields with the same names.
-const RESOURCES: [&str; 4] = ["cpu", "memory", "disk", "restarts"];
+pub(crate) const RESOURCES: [&str; 4] = ["cpu", "memory", "disk", "restarts"];
 
 /// Returns the samples of a pod from the variable `usage`.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the conversion saturates")]

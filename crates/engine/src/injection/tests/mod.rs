@@ -45,6 +45,19 @@ fn fault_is_journaled_then_injected_then_reverted() {
 }
 
 #[test]
+fn fault_without_its_effect_is_reverted_but_not_measured() {
+    for (healthy, expected) in [(false, reason::RECOVERED), (true, reason::NO_EFFECT)] {
+        let mut world = World::new(&json!({"duration": "10s", "effect": recovery()}));
+        world.healthy = healthy;
+        world.settle();
+        world.settle_after(TimeDelta::seconds(10));
+        let status = world.status();
+        assert_eq!((status.reason.as_str(), world.value.as_str()), (expected, "good"));
+        assert_eq!((status.effect_observed_at.is_none(), status.time_to_recover_seconds.is_none()), (healthy, healthy));
+    }
+}
+
+#[test]
 fn conflicting_injection_clears_journal_and_searches_again() {
     let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injecting);
     let observations = InjectionObservations {

@@ -67,7 +67,7 @@ pub(super) struct World {
     pub(super) wake_at: Option<DateTime<Utc>>,
     writes_denied: bool,
     kill_switch: bool,
-    healthy: bool,
+    pub healthy: bool,
     changed_by_other_client: bool,
 }
 
@@ -280,6 +280,10 @@ impl World {
                 InjectionEffect::Revert(index) => {
                     let Some(observation) = self.revert(index, remaining_writes) else { return false };
                     has_changed |= observations.entries.insert(index, observation.clone()) != Some(observation);
+                }
+                InjectionEffect::CheckEffect => {
+                    observations.effect_observed_at = (!self.healthy).then_some(self.now);
+                    has_changed |= !self.healthy;
                 }
                 InjectionEffect::CheckRecovery => {
                     let health = if self.healthy {

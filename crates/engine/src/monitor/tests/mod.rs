@@ -217,7 +217,11 @@ fn cycle_after_restart_waits_for_first_evaluation_of_firing_alert() {
         assert_eq!(world.status().current_section.is_none(), waits, "{policy}");
         world.evaluate(10, Some(1.0));
         let status = world.status();
-        assert_eq!(cycle_failure(status.current_section.as_ref().unwrap(), &status, at(20)), None, "{policy}");
+        assert_eq!(
+            cycle_failure(world.plan(), status.current_section.as_ref().unwrap(), &status, at(20)),
+            None,
+            "{policy}"
+        );
     }
 }
 
@@ -290,7 +294,7 @@ fn alert_policy_fails_cycle_or_run_or_aborts() {
         let status = world.status();
         assert_eq!(status.termination.as_ref().map(|it| it.reason.as_str()), ending, "{policy}");
         let Some(section) = &status.current_section else { continue };
-        let failure = cycle_failure(section, &status, at(3));
+        let failure = cycle_failure(world.plan(), section, &status, at(3));
         let expected = "Alert m/High (x=1) fired: value 11: value > 10.0";
         let actual = failure.as_ref().map(|it| (it.reason.as_str(), it.message.as_str()));
         assert_eq!(actual, (policy != "Record").then_some(("AlertFiring", expected)), "{policy}");
@@ -305,9 +309,9 @@ fn alert_outside_of_cycle_does_not_fail_it() {
     world.evaluate(2, Some(1.0));
     let status = world.status();
     let section = SectionStatus { started_at: at(3), ..status.current_section.clone().unwrap() };
-    assert!(cycle_failure(&section, &status, at(9)).is_none());
+    assert!(cycle_failure(world.plan(), &section, &status, at(9)).is_none());
     let pass = SectionStatus { started_at: at(-9), ..section };
-    assert!(cycle_failure(&pass, &status, at(0)).is_none());
+    assert!(cycle_failure(world.plan(), &pass, &status, at(0)).is_none());
 }
 
 #[test]

@@ -1,0 +1,261 @@
+//! Statistics of a metric over a whole run, and their comparison with thresholds. Their data has a limited size, so it fits into the status.
+
+#![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
+
+use crate::{
+    Bucket, Estimate, Series, Sketch, Thresholds, Verdict,
+    comparison::Difference,
+    drift::Fit,
+    estimate::{block_means, coefficient},
+    sample::ranks,
+    success_interval,
+};
+
+/// Maximum number of time intervals of [`Samples`].
+const BUCKETS: usize = 64;
+/// Maximum number of independent values for the interval of a percentile. More values would only slow down the computation.
+const MAX_INDEPENDENT: f64 = 20_000.0;
+const MILLISECONDS_PER_HOUR: f64 = 3_600_000.0;
+
+/// Value of a statistic with its confidence interval. An end of the interval is infinite if there are too few samples for it.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Measurement {
+    pub value: f64,
+    pub low: f64,
+    pub high: f64,
+    /// Set for growth and change, which noise alone can move across a threshold. An excess up to this size is irrelevant, unless it is
+    /// significant.
+    tolerance: Option<f64>,
+}
+
+impl Measurement {
+    /// Returns a value that is not an estimate, such as a maximum.
+    pub const fn exact(value: f64) -> Self {
+        Self { value, low: value, high: value, tolerance: None }
+    }
+
+    fn new(value: f64, error: Option<Estimate>, confidence: f64) -> Self {
+        let interval = error.map(|error| Estimate { value, ..error }.interval(confidence));
+        let (low, high) = interval.unwrap_or((f64::NEG_INFINITY, f64::INFINITY));
+        Self { value, low, high, tolerance: None }
+    }
+
+    /// Returns whether the statistic is within the range. If `needs_proof` is set, the whole interval must be inside or outside.
+    pub fn compare(&self, range: Range, needs_proof: bool) -> Verdict {
+        let is_within = |low: f64, high: f64| range.min <= low && high <= range.max;
+        let tolerance = self.tolerance.unwrap_or(0.0);
+        if self.high < range.min || self.low > range.max {
+            Verdict::Failed
+        } else if is_within(self.low, self.high)
+            || (!needs_proof && is_within(self.value + tolerance, self.value - tolerance))
+        {
+            Verdict::Passed
+        } else if needs_proof || self.tolerance.is_some() {
+            Verdict::Inconclusive
+        } else {
+            Verdict::Failed
+        }
+    }
+}
+
+/// Allowed values of a statistic, including both ends. An end without a threshold is infinite.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Range {
+    pub min: f64,
+    pub max: f64,
+}
+
+/// Samples of a metric. The sketch has their distribution, and the series shows how much they resemble their neighbors.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Samples {
+    /// Distribution. It is empty if only the series is known.
+    pub sketch: Sketch,
+    pub series: Series,
+}
+
+impl Default for Samples {
+    fn default() -> Self {
+        Self { sketch: Sketch::default(), series: Series::new(BUCKETS, 1) }
+    }
+}
+
+impl Samples {
+    /// Adds values that were measured `millis` milliseconds after 1970.
+    pub fn record(&mut self, millis: i64, values: &Sketch) {
+        if let Some(mean) = values.mean() {
+            self.series.record(millis, mean);
+            self.sketch.merge(values);
+        }
+    }
+
+    /// Encodes the samples as a string of at most 3 KiB.
+    pub fn to_text(&self) -> String {
+        format!("{} {}", self.sketch, self.series.to_text())
+    }
+
+    /// Decodes the result of [`to_text`](Self::to_text). An invalid string has no samples.
+    pub fn from_text(text: &str) -> Self {
+        let parse = |(sketch, series): (&str, &str)| {
+            Some(Self { sketch: sketch.parse().ok()?, series: Series::from_text(series, BUCKETS)? })
+        };
+        text.split_once(' ').and_then(parse).unwrap_or_default()
+    }
+
+    pub fn count(&self) -> u64 {
+        if self.sketch.is_empty() { self.series.total().map_or(0, |all| all.count.into()) } else { self.sketch.count() }
+    }
+
+    pub fn min(&self) -> Option<f64> {
+        self.sketch.min().or_else(|| Some(self.series.total()?.min.into()))
+    }
+
+    pub fn max(&self) -> Option<f64> {
+        self.sketch.max().or_else(|| Some(self.series.total()?.max.into()))
+    }
+
+    pub fn sum(&self) -> f64 {
+        if self.sketch.is_empty() { self.sums().iter().sum() } else { self.sketch.sum() }
+    }
+
+    /// Returns the mean, or `None` without samples.
+    pub fn mean(&self, confidence: f64) -> Option<Measurement> {
+        (self.count() > 0).then(|| Measurement::new(self.sum() / self.count() as f64, self.mean_error(), confidence))
+    }
+
+    /// Returns the sum divided by the sum of `divisor`, whose samples must have the same times. Returns `None` if that sum is zero.
+    pub fn ratio(&self, divisor: &Self, confidence: f64) -> Option<Measurement> {
+        let value = Some(self.sum() / divisor.sum()).filter(|value| value.is_finite())?;
+        Some(Measurement::new(value, ratio_error(&self.sums(), &divisor.sums()), confidence))
+    }
+
+    /// Returns the share of samples that are 1 instead of 0.
+    ///
+    /// The binomial interval holds for few and short outages, and the interval of the mean for long ones. The result contains both.
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the sum is a number of samples")]
+    pub fn share(&self, confidence: f64) -> Option<Measurement> {
+        let ones = self.sum().round();
+        let binomial = success_interval(ones as u64, self.count(), confidence)?;
+        let mean = Measurement::new(ones / self.count() as f64, self.mean_error(), confidence);
+        Some(Measurement { low: mean.low.clamp(0.0, binomial.low), high: mean.high.clamp(binomial.high, 1.0), ..mean })
+    }
+
+    /// Returns the `q` quantile. Its interval is that of [`quantile_interval`](crate::quantile_interval), plus the error of the sketch.
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the number is limited before")]
+    pub fn quantile(&self, q: f64, confidence: f64) -> Option<Measurement> {
+        let (value, min, max) = (self.sketch.quantile(q)?, self.sketch.min()?, self.sketch.max()?);
+        // This number of independent values would have a mean with the same error.
+        let independent = self.mean_error().map_or(1.0, |mean| self.sketch.variance() / (mean.error * mean.error));
+        let independent = independent.min(MAX_INDEPENDENT.min(self.count() as f64)).max(1.0).floor();
+        let (low, high) = ranks(independent as usize, q, (1.0 - confidence) / 2.0, independent as usize);
+        let end = |rank: Option<usize>, sign: f64| {
+            let end = rank.and_then(|rank| self.sketch.quantile(rank as f64 / independent));
+            let widen = |end: f64| (end + sign * end.abs() * self.sketch.relative_error()).max(min).min(max);
+            end.map_or(sign * f64::INFINITY, widen)
+        };
+        Some(Measurement { value, low: end(low, -1.0), high: end(high.map(|rank| rank + 1), 1.0), tolerance: None })
+    }
+
+    /// Returns the change of the mean as a share of the mean of earlier runs, each given by its mean and its number of samples. As in
+    /// [`compare`](crate::compare), the interval includes the variation between runs. Returns `None` for fewer than four samples.
+    pub fn change(&self, earlier: &[(f64, u64)], confidence: f64) -> Option<Measurement> {
+        let after = Estimate { value: self.mean(confidence)?.value, ..self.mean_error()? };
+        // Summaries have no standard errors, so earlier runs are assumed to vary as much as this one.
+        let with_error = |&(value, count): &(f64, u64)| Estimate {
+            value,
+            error: after.error * (self.count() as f64 / count.max(1) as f64).sqrt(),
+            ..after
+        };
+        let before: Vec<Estimate> = earlier.iter().map(with_error).collect();
+        let base = before.iter().map(|run| run.value / before.len() as f64).sum::<f64>().abs();
+        let shift = Difference::new(&before, &after, Thresholds::default().usual_variation)?.between_versions;
+        let relative = Estimate { value: shift.value / base, error: shift.error / base, ..shift };
+        (relative.value.is_finite() && relative.error.is_finite()).then(|| Measurement {
+            tolerance: Some(0.0),
+            ..Measurement::new(relative.value, Some(relative), confidence)
+        })
+    }
+
+    fn sums(&self) -> Vec<f64> {
+        self.series.buckets().iter().map(|bucket| f64::from(bucket.mean) * f64::from(bucket.count)).collect()
+    }
+
+    fn mean_error(&self) -> Option<Estimate> {
+        let counts: Vec<f64> = self.series.buckets().iter().map(|bucket| bucket.count.into()).collect();
+        ratio_error(&self.sums(), &counts)
+    }
+}
+
+/// Returns the standard error of a ratio of two sums (Cochran 1977, Sampling Techniques, section 6.3).
+fn ratio_error(dividends: &[f64], divisors: &[f64]) -> Option<Estimate> {
+    let total: f64 = divisors.iter().sum();
+    let (ratio, scale) = (dividends.iter().sum::<f64>() / total, total / divisors.len() as f64);
+    let residuals: Vec<f64> =
+        dividends.iter().zip(divisors).map(|(above, below)| (above - ratio * below) / scale).collect();
+    let blocks = block_means(&residuals);
+    coefficient(&blocks, &[vec![1.0; blocks.len()]]).filter(|it| it.error.is_finite())
+}
+
+/// Returns the growth of a series per hour, or `None` for fewer than ten time intervals.
+///
+/// A growth outside of `range` that doesn't continue until the end is a warm-up. In this case, the result is the growth after it.
+pub fn growth(series: &Series, range: Range, confidence: f64) -> Option<Measurement> {
+    let point = |it: &Bucket| (it.index as f64 * series.width() as f64 / MILLISECONDS_PER_HOUR, f64::from(it.mean));
+    let (hours, means): (Vec<f64>, Vec<f64>) = series.buckets().iter().map(point).unzip();
+    let fit = Fit::new(&hours, &means)?;
+    let irrelevant = Thresholds::default().smallest_share * f64::from(series.total()?.mean).abs();
+    let tolerance = Some(irrelevant / (hours.last()? - hours.first()?));
+    let measure = |slope: Estimate| Measurement { tolerance, ..Measurement::new(slope.value, Some(slope), confidence) };
+    let whole = measure(fit.slope);
+    let is_warm_up = !fit.continues && whole.compare(range, false) != Verdict::Passed;
+    Some(fit.late_slope.filter(|_| is_warm_up).map_or(whole, measure))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const fn at_most(max: f64) -> Range {
+        Range { min: f64::NEG_INFINITY, max }
+    }
+
+    /// Returns one sample per minute.
+    fn samples(values: impl IntoIterator<Item = f64>) -> Samples {
+        let mut samples = Samples::default();
+        for (minute, value) in (0..).zip(values) {
+            samples.record(minute * 60_000, &Sketch::of(value));
+        }
+        samples
+    }
+
+    #[test]
+    fn leak_fails_but_warm_up_does_not() {
+        let verdict = |until: u32| {
+            let memory = samples((0..600).map(|minute: u32| f64::from(1_000 + minute.min(until) + minute * 7 % 11)));
+            growth(&memory.series, at_most(0.0), 0.95).map(|it| it.compare(at_most(0.0), false))
+        };
+        assert_eq!([0, 200, 600].map(verdict), [Verdict::Passed, Verdict::Passed, Verdict::Failed].map(Some));
+    }
+
+    #[test]
+    fn one_long_outage_proves_less_than_many_short_ones() {
+        let high =
+            |fails: fn(u32) -> bool| samples((0..2_000).map(|it| f64::from(fails(it)))).share(0.95).map(|it| it.high);
+        assert!(high(|it| it % 20 == 0) < Some(0.08));
+        assert!(high(|it| (500..600).contains(&it)) > Some(0.1));
+    }
+
+    proptest! {
+        #[test]
+        fn any_numbers_are_measured_without_panic(
+            values in prop::collection::vec(prop_oneof![any::<f64>(), any::<f32>().prop_map(f64::from), Just(0.0)], 0..40),
+            earlier in prop::collection::vec(any::<(f64, u64)>(), 0..3),
+        ) {
+            let all = samples(values);
+            prop_assert_eq!(Samples::from_text(&all.to_text()).count(), all.count());
+            let _ = (all.mean(0.95), all.quantile(0.9, 0.95), all.ratio(&all, 0.95), all.change(&earlier, 0.95));
+            let _ = (all.share(0.95), growth(&all.series, at_most(0.0), 0.95));
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Formats numbers with their units. Statuses and reports use the same functions, so that they show the same text.
+
+/// Formats a number with about three significant digits.
+pub fn number(value: f64) -> String {
+    let magnitude = value.abs();
+    if !value.is_finite() {
+        return "–".to_owned();
+    }
+    if magnitude >= 1e15 || (magnitude > 0.0 && magnitude < 1e-4) {
+        return format!("{value:.2e}");
+    }
+    let digits = match magnitude {
+        _ if magnitude >= 100.0 || magnitude == 0.0 => 0,
+        _ if magnitude >= 10.0 => 1,
+        _ if magnitude >= 1.0 => 2,
+        _ if magnitude >= 0.1 => 3,
+        _ if magnitude >= 0.01 => 4,
+        _ => 5,
+    };
+    let text = format!("{value:.digits$}");
+    let text = if digits > 0 { text.trim_end_matches('0').trim_end_matches('.') } else { &text };
+    if text == "-0" { "0".to_owned() } else { group_thousands(text) }
+}
+
+/// Inserts narrow spaces between groups of three digits.
+fn group_thousands(text: &str) -> String {
+    let (sign, digits) = text.strip_prefix('-').map_or(("", text), |rest| ("−", rest));
+    let (whole, fraction) = digits.split_once('.').map_or((digits, None), |(whole, rest)| (whole, Some(rest)));
+    let mut result = sign.to_owned();
+    for (index, digit) in whole.chars().enumerate() {
+        if index > 0 && whole.len() > 4 && (whole.len() - index).is_multiple_of(3) {
+            result.push('\u{202f}');
+        }
+        result.push(digit);
+    }
+    if let Some(fraction) = fraction {
+        result.push('.');
+        result.push_str(fraction);
+    }
+    result
+}
+
+/// Formats a duration in seconds: `850 ms`, `12.3 s`, `4 min 05 s`, `3 h 20 min`.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "larger durations are formatted as numbers"
+)]
+pub fn duration(seconds: f64) -> String {
+    if seconds < 0.0 {
+        return format!("−{}", duration(-seconds));
+    }
+    if !seconds.is_finite() || seconds >= 1e9 {
+        return format!("{} s", number(seconds));
+    }
+    if seconds == 0.0 {
+        return "0 s".to_owned();
+    }
+    if seconds < 1.0 {
+        return format!("{} ms", number(seconds * 1_000.0));
+    }
+    if seconds < 99.95 {
+        return format!("{} s", number(seconds));
+    }
+    let whole = seconds.round() as u64;
+    let (hours, minutes, rest) = (whole / 3_600, whole / 60 % 60, whole % 60);
+    match (hours, minutes, rest) {
+        (0, _, 0) => format!("{minutes} min"),
+        (0, ..) => format!("{minutes} min {rest:02} s"),
+        (1..=47, 0, _) => format!("{hours} h"),
+        (1..=47, ..) => format!("{hours} h {minutes:02} min"),
+        _ => format!("{} d {:02} h", hours / 24, hours % 24),
+    }
+}
+
+/// Formats a value with its unit: `s` for seconds, `ms` for milliseconds, `B` for bytes, `%` for a share of 1, or an empty string.
+pub fn value(value: f64, unit: &str) -> String {
+    match unit {
+        "s" => duration(value),
+        "ms" => duration(value / 1_000.0),
+        "%" => format!("{} %", number(value * 100.0)),
+        "B" => bytes(value),
+        _ => number(value),
+    }
+}
+
+/// Formats a number of bytes: `512 B`, `48 MiB`, `1.5 GiB`.
+pub fn bytes(value: f64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    let unit = units.into_iter().map(|(power, name)| (2_f64.powi(power), name)).find(|(size, _)| value.abs() >= *size);
+    let (size, name) = unit.unwrap_or((1.0, "B"));
+    format!("{} {name}", number(value / size))
+}
+
+/// Formats an interval: `3 s to 5 s`, `at least 3 s`.
+pub fn interval(low: Option<f64>, high: Option<f64>, unit: &str) -> String {
+    match (low, high) {
+        (Some(low), Some(high)) => format!("{} to {}", value(low, unit), value(high, unit)),
+        (Some(low), None) => format!("at least {}", value(low, unit)),
+        (None, Some(high)) => format!("at most {}", value(high, unit)),
+        (None, None) => "too few values".to_owned(),
+    }
+}
+
+/// Returns the unit in which the name of an output or a monitor ends, such as `s` for `activeSeconds` and `lag-seconds`.
+pub fn unit_of(name: &str) -> &'static str {
+    let last_word = name.rfind(|c: char| !c.is_ascii_lowercase()).map_or(name, |start| &name[start..]);
+    match last_word.trim_start_matches(['-', '_']) {
+        "Seconds" | "seconds" => "s",
+        "Milliseconds" | "milliseconds" => "ms",
+        "Bytes" | "bytes" => "B",
+        _ => "",
+    }
+}

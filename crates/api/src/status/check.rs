@@ -1,0 +1,95 @@
+//! Results of checks, and the data from which they are computed.
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Outcome;
+use crate::criteria::Statistic;
+
+/// Outcome of a check or a coverage condition, with its explanation.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct CheckStatus {
+    /// Name of the check or the coverage condition.
+    pub name: String,
+    /// Outcome over all completed cycles.
+    pub outcome: Outcome,
+    /// Measured value, confidence interval, number of samples and threshold, in one sentence.
+    pub message: String,
+}
+
+/// Result of a check or a coverage condition.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct CheckResult {
+    /// Outcome and explanation, as in the status of the run.
+    #[serde(flatten)]
+    pub status: CheckStatus,
+    /// Numbers on which the outcome is based.
+    #[serde(flatten)]
+    pub evidence: Evidence,
+}
+
+/// Numbers on which the outcome of a check is based. They have the unit of the metric, except for rates and changes, where 1 means 100 %.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Evidence {
+    /// Name of the metric. Empty for a coverage condition.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub metric: String,
+    /// Statistic that was checked. Unset for a coverage condition.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub statistic: Option<Statistic>,
+    /// Value of the statistic, or number of cycles in which the coverage condition was true. Unset if there are too few samples.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<f64>,
+    /// Lower end of the confidence interval. Unset if there are too few samples.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub low: Option<f64>,
+    /// Upper end of the confidence interval. Unset if there are too few samples.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub high: Option<f64>,
+    /// Smallest allowed value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min: Option<f64>,
+    /// Largest allowed value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max: Option<f64>,
+    /// Number of samples.
+    pub samples: u64,
+    /// Mean of the samples, which later runs use as their baseline. Only set for the statistic `Change`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mean: Option<f64>,
+    /// Whether the check has succeeded only because of an accepted regression.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub accepted: bool,
+}
+
+/// Measurements of the earlier runs with which a run is compared.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BaselineData {
+    /// Names of the runs, newest first.
+    pub runs: Vec<String>,
+    /// Mean and number of samples in each run, by metric.
+    pub means: BTreeMap<String, Vec<(f64, u64)>>,
+    /// Reason why the newest of the rejected runs can't be used.
+    pub rejection: Option<String>,
+}
+
+/// State of all checks and coverage conditions of a run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ChecksState {
+    /// Start of the first cycle and end of the latest one. `samples` covers this time.
+    pub period: Option<(DateTime<Utc>, DateTime<Utc>)>,
+    /// Encoded samples by the name of their check.
+    pub samples: BTreeMap<String, [String; 2]>,
+    /// Number of cycles in which each coverage condition was true, with its latest error.
+    pub coverage: BTreeMap<String, (u32, Option<String>)>,
+    /// Measurements of earlier runs.
+    pub baseline: BaselineData,
+    /// Latest results.
+    pub results: Vec<CheckResult>,
+}

@@ -1,0 +1,86 @@
+//! Decides whether a run can be compared with an earlier one, and reads the measurements of that run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use soak_api::{
+    criteria::{Difference, Statistic},
+    names::reason,
+    records::{Environment, SummaryRecord},
+    status::{BaselineData, RunPhase, SoakRunStatus, is_same_cluster},
+    text,
+};
+use soak_plan::Plan;
+
+/// Returns whether `baseline.lastRuns` selects a run. The first run of a schedule can't succeed, because it has no baseline itself.
+pub fn is_candidate(status: &SoakRunStatus) -> bool {
+    status.phase == RunPhase::Succeeded || (status.phase.is_final() && status.reason == reason::NO_BASELINE)
+}
+
+/// Adds the measurements of an earlier run to the baseline of a run in `environment`.
+///
+/// # Errors
+///
+/// Returns the reason why the runs can't be compared.
+pub fn add(
+    plan: &Plan,
+    environment: &Environment,
+    earlier: &SummaryRecord,
+    data: &mut BaselineData,
+) -> Result<(), String> {
+    let ignored = plan.criteria.baseline.as_ref().map_or(&[][..], |baseline| &baseline.ignore);
+    let name = text::cut(&earlier.run.name, text::MESSAGE);
+    for kind in Difference::ALL.into_iter().filter(|kind| !ignored.contains(kind)) {
+        if let Some(difference) = find_difference(kind, &earlier.environment, environment) {
+            let difference = text::cut(&difference, text::MESSAGE);
+            return Err(format!(
+                "run {name} is not comparable, because {difference}; to allow this, add {kind:?} to criteria.baseline.ignore"
+            ));
+        }
+    }
+    let compared = plan.criteria.checks.iter().filter(|check| check.statistic == Statistic::Change);
+    for metric in compared.map(|check| &check.metric.name).collect::<BTreeSet<_>>() {
+        let checked = earlier.checks.iter().map(|it| &it.evidence).filter(|it| it.metric == *metric);
+        let summarized = earlier.metrics.iter().filter(|it| it.name == *metric).map(|it| (it.mean, it.count));
+        if let Some(mean) = checked.filter_map(|it| Some((it.mean?, it.samples))).chain(summarized).next() {
+            data.means.entry(metric.clone()).or_default().push(mean);
+        }
+    }
+    data.runs.push(name);
+    Ok(())
+}
+
+fn find_difference(kind: Difference, before: &Environment, now: &Environment) -> Option<String> {
+    let cluster =
+        |name: &str| if name.is_empty() { "the operator's cluster".into() } else { format!("cluster {name}") };
+    match kind {
+        // Templates put parameters into the steps, so a parameter is the more precise explanation and comes first.
+        Difference::Parameters => changed(&before.parameters, &now.parameters)
+            .next()
+            .map(|(name, before, now)| format!("parameter {name} was `{before}` and is now `{now}`")),
+        Difference::Spec => (before.workload_digest != now.workload_digest)
+            .then(|| "its setup, phases, injections, monitors or cooldown were different".into()),
+        Difference::Versions => changed(&minor_versions(before), &minor_versions(now))
+            .next()
+            .map(|(name, before, now)| format!("{} had Kubernetes {before} and now has {now}", cluster(name))),
+        Difference::Cluster => changed(&before.cluster_ids, &now.cluster_ids)
+            .find(|(_, before, now)| !is_same_cluster(before, now))
+            .map(|(name, ..)| format!("{} was a different cluster", cluster(name))),
+    }
+}
+
+/// Returns the keys that have different values in both maps, and these values.
+fn changed<'a>(
+    before: &'a BTreeMap<String, String>,
+    now: &'a BTreeMap<String, String>,
+) -> impl Iterator<Item = (&'a str, &'a str, &'a str)> {
+    now.iter()
+        .filter_map(|(key, now)| before.get(key).filter(|it| *it != now).map(|before| (&**key, &**before, &**now)))
+}
+
+/// Returns the Kubernetes version of each cluster without the patch release, which providers install automatically.
+fn minor_versions(environment: &Environment) -> BTreeMap<String, String> {
+    let all = environment.clusters.iter().map(|(name, version)| (name.clone(), version));
+    all.chain([(String::new(), &environment.kubernetes_version)])
+        .map(|(name, version)| (name, version.split('.').take(2).collect::<Vec<_>>().join(".")))
+        .collect()
+}

@@ -1,0 +1,109 @@
+//! Collects the samples of a check from cycles and monitors.
+
+use chrono::{DateTime, Utc};
+
+use crate::totals;
+use soak_analysis::{Samples, Series, Sketch};
+use soak_api::{
+    criteria::Statistic,
+    status::{ChecksState, Outcome, OutputValue, SectionStatus},
+};
+use soak_plan::{
+    Observations,
+    plan::{CheckPlan, MetricSource},
+};
+
+/// Samples of a check.
+pub(super) struct CheckSamples {
+    pub(super) values: Samples,
+    /// Divisors of a ratio. For a monitor, its evaluations: 1 if an alert condition was true, otherwise 0.
+    pub(super) basis: Samples,
+}
+
+impl CheckSamples {
+    pub(super) fn load(check: &CheckPlan, state: &ChecksState) -> Self {
+        let stored = state.samples.get(&check.name).map(|both| both.each_ref().map(|text| Samples::from_text(text)));
+        let [values, basis] = stored.unwrap_or_default();
+        Self { values, basis }
+    }
+
+    pub(super) fn store(&self, check: &CheckPlan, state: &mut ChecksState) {
+        state.samples.insert(check.name.clone(), [self.values.to_text(), self.basis.to_text()]);
+    }
+
+    /// Adds the values that a cycle has measured.
+    pub(super) fn add_cycle(&mut self, check: &CheckPlan, cycle: &SectionStatus) {
+        let at = cycle.started_at.timestamp_millis();
+        let values = read(&check.metric.source, check.statistic, cycle);
+        let Some(per) = &check.per else { return self.values.record(at, &values) };
+        let divisors = read(&per.source, check.statistic, cycle);
+        // A cycle with only one of the two values would distort the ratio.
+        if !values.is_empty() && !divisors.is_empty() {
+            self.values.record(at, &Sketch::of(values.sum()));
+            self.basis.record(at, &Sketch::of(divisors.sum()));
+        }
+    }
+
+    /// Adds the samples that a monitor has taken after `period`, up to `until` milliseconds after 1970.
+    pub(super) fn add_monitor(
+        &mut self,
+        check: &CheckPlan,
+        observations: &Observations,
+        period: (DateTime<Utc>, DateTime<Utc>),
+        until: i64,
+    ) {
+        let source = &check.metric.source;
+        let Some(observation) = source.monitor().and_then(|name| observations.monitors.get(name)) else { return };
+        let (start, from) = (period.0.timestamp_millis(), period.1.timestamp_millis());
+        let merge = |samples: &mut Samples, new: &Series| {
+            // A time interval that starts before the first cycle can have samples of the setup, when the system may not run yet.
+            let first_end = start.saturating_add_unsigned(new.width());
+            samples.series.merge_range(new, from.max(first_end - 1), until);
+        };
+        merge(&mut self.basis, &observation.failures);
+        if let MetricSource::Usage { resource, .. } = source {
+            let pods = observation.pods.pods().iter().filter_map(|pod| pod.series.get(resource));
+            pods.for_each(|series| merge(&mut self.values, series));
+        } else {
+            merge(&mut self.values, &observation.series);
+            let new = observation.sketches.iter().filter(|(at, _)| from < *at && *at <= until);
+            new.for_each(|(_, sketch)| self.values.sketch.merge(sketch));
+        }
+    }
+}
+
+/// Returns the values of a metric in a cycle.
+fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> Sketch {
+    let value = match source {
+        MetricSource::Outcomes => cycle.outcome.filter(|outcome| *outcome != Outcome::Inconclusive).map(|_| {
+            f64::from(cycle.failure.as_ref().is_some_and(|it| it.transient || statistic == Statistic::FailureRate))
+        }),
+        MetricSource::Cycle => totals::cycle_seconds(cycle),
+        MetricSource::Phase(name) => cycle.phases.iter().find(|it| it.name == *name).and_then(totals::phase_seconds),
+        MetricSource::Output { step, name } => {
+            // Steps of different phases can have the same name.
+            let steps = cycle.phases.iter().flat_map(|phase| &phase.steps);
+            let outputs =
+                steps.filter(|it| it.name == *step && it.state.has_run()).filter_map(|it| it.outputs.get(name));
+            let mut all = Sketch::default();
+            outputs.filter_map(read_output).for_each(|values| all.merge(&values));
+            return all;
+        }
+        MetricSource::Monitor(_) | MetricSource::Usage { .. } => None,
+    };
+    value.map(Sketch::of).unwrap_or_default()
+}
+
+/// Returns the values of an output: a number, a boolean, or a histogram such as `0.1:950,0.5:48,2:2`.
+fn read_output(output: &OutputValue) -> Option<Sketch> {
+    match output {
+        OutputValue::Bool(value) => Some(Sketch::of(f64::from(*value))),
+        OutputValue::Text(histogram) => histogram.split(',').try_fold(Sketch::default(), |mut all, bucket| {
+            let (value, count) = bucket.split_once(':').unwrap_or((bucket, "1"));
+            // The last bucket of a histogram can be `+Inf`. Its values must count, because they are the worst ones.
+            let value = value.trim().parse::<f64>().ok()?.clamp(f32::MIN.into(), f32::MAX.into());
+            all.record_many(value, count.trim().parse().ok()?).then_some(all)
+        }),
+        number => number.as_number().map(Sketch::of),
+    }
+}

@@ -1,0 +1,207 @@
+//! Computes the statistic of a check, compares it with the thresholds, and explains the result.
+
+use super::collect::CheckSamples;
+use crate::{Context, monitor, verdict::DEFAULT_CONFIDENCE};
+use soak_analysis::{Measurement, Range, Verdict, growth};
+use soak_api::{
+    criteria::Statistic,
+    format,
+    status::{CheckResult, CheckStatus, ChecksState, Evidence, Outcome, SoakRunStatus},
+};
+use soak_plan::{
+    Plan,
+    monitor::MonitorPlan,
+    plan::{AcceptedPlan, CheckPlan, MetricSource},
+};
+
+/// Returns the result of a check.
+pub(super) fn evaluate(
+    plan: &Plan,
+    check: &CheckPlan,
+    state: &ChecksState,
+    status: &SoakRunStatus,
+    context: &Context<'_>,
+) -> CheckResult {
+    let mut samples = CheckSamples::load(check, state);
+    if let Some(period) = state.period {
+        samples.add_monitor(check, context.observations, period, i64::MAX);
+    }
+    let evaluation = Evaluation {
+        check,
+        samples,
+        state,
+        status,
+        context,
+        monitor: plan.monitors.iter().find(|it| Some(it.name.as_str()) == check.metric.source.monitor()),
+        confidence: divide_risk(plan.criteria.confidence.unwrap_or(DEFAULT_CONFIDENCE), plan.criteria.checks.len()),
+        needs_proof: plan.criteria.confidence.is_some(),
+    };
+    let mut result = evaluation.compare(check.range);
+    let has_missed = result.status.outcome != Outcome::Succeeded && result.evidence.value.is_some();
+    if let Some(AcceptedPlan { reason, until, range }) = check.accepted.as_ref().filter(|_| has_missed) {
+        let note = if status.started_at.unwrap_or(context.now).date_naive() <= *until {
+            result = evaluation.compare(*range);
+            result.evidence.accepted = result.status.outcome == Outcome::Succeeded;
+            format!("; this threshold is accepted until {until}: {reason}")
+        } else {
+            format!("; the accepted regression expired on {until}: {reason}")
+        };
+        result.status.message.push_str(&note);
+    }
+    result
+}
+
+/// Returns the confidence that each of several intervals needs, so that all of them together have `confidence` (Bonferroni correction).
+#[expect(clippy::cast_precision_loss, reason = "there are few intervals")]
+fn divide_risk(confidence: f64, intervals: usize) -> f64 {
+    1.0 - (1.0 - confidence) / intervals.max(1) as f64
+}
+
+/// Inputs of one check.
+struct Evaluation<'a> {
+    check: &'a CheckPlan,
+    samples: CheckSamples,
+    state: &'a ChecksState,
+    status: &'a SoakRunStatus,
+    context: &'a Context<'a>,
+    monitor: Option<&'a MonitorPlan>,
+    confidence: f64,
+    /// Whether the whole interval must be within the thresholds.
+    needs_proof: bool,
+}
+
+impl Evaluation<'_> {
+    fn compare(&self, range: Range) -> CheckResult {
+        let CheckPlan { name, metric, statistic, min_samples, .. } = self.check;
+        let CheckSamples { values, basis } = &self.samples;
+        let counts_evaluations = self.monitor.is_some() && *statistic == Statistic::FailureRate;
+        let count = if counts_evaluations { basis.count() } else { values.count() };
+        let measured = self.measure(range).filter(|_| count >= *min_samples);
+        let (outcome, message) = match &measured {
+            Some((measurement, subject)) => {
+                let (outcome, note) = self.decide(measurement, range);
+                let (value, required) = (self.describe_value(measurement, count), self.describe_range(range));
+                (outcome, format!("{}{subject} is {value}; must be {required}{note}", self.title()))
+            }
+            None => (Outcome::Inconclusive, format!("{} is unknown: {}", self.title(), self.explain_unknown(count))),
+        };
+        let finite = |number: f64| number.is_finite().then_some(number);
+        let part = |select: fn(&Measurement) -> f64| measured.as_ref().and_then(|(it, _)| finite(select(it)));
+        let is_baseline = *statistic == Statistic::Change && count >= *min_samples;
+        let evidence = Evidence {
+            metric: metric.name.clone(),
+            statistic: Some(*statistic),
+            value: part(|it| it.value),
+            low: part(|it| it.low),
+            high: part(|it| it.high),
+            min: finite(range.min),
+            max: finite(range.max),
+            samples: count,
+            mean: is_baseline.then(|| finite(values.mean(self.confidence)?.value)).flatten(),
+            accepted: false,
+        };
+        CheckResult { status: CheckStatus { name: name.clone(), outcome, message }, evidence }
+    }
+
+    /// Returns the statistic, and the part of the message that names its pod or its baseline.
+    fn measure(&self, range: Range) -> Option<(Measurement, String)> {
+        let (CheckSamples { values, basis }, confidence) = (&self.samples, self.confidence);
+        let measurement = match self.check.statistic {
+            Statistic::Min => Measurement::exact(values.min()?),
+            Statistic::Max => Measurement::exact(values.max()?),
+            Statistic::Sum => Measurement::exact(values.sum()),
+            Statistic::Mean => values.mean(confidence)?,
+            Statistic::P50 | Statistic::P90 | Statistic::P95 | Statistic::P99 => {
+                values.quantile(self.check.statistic.quantile()?, confidence)?
+            }
+            Statistic::Ratio => values.ratio(basis, confidence)?,
+            Statistic::FailureRate if self.monitor.is_some() => basis.share(confidence)?,
+            Statistic::FailureRate | Statistic::TransientFailureRate => values.share(confidence)?,
+            Statistic::GrowthPerHour => match &self.check.metric.source {
+                MetricSource::Usage { resource, .. } => return self.measure_worst_pod(resource, range),
+                _ => growth(&values.series, range, confidence)?,
+            },
+            Statistic::Change => {
+                let earlier = self.state.baseline.means.get(&self.check.metric.name)?;
+                let subject = match &self.state.baseline.runs[..] {
+                    [run] => format!(" since run {run}"),
+                    _ => format!(" since {} earlier runs", earlier.len()),
+                };
+                return Some((values.change(earlier, confidence)?, subject));
+            }
+        };
+        Some((measurement, String::new()))
+    }
+
+    /// Returns the growth of the pod with the worst outcome. The mean of several pods would hide the leak of one.
+    fn measure_worst_pod(&self, resource: &str, range: Range) -> Option<(Measurement, String)> {
+        let (_, pods) = monitor::samples(self.monitor?, self.status, &self.context.observations.monitors);
+        let confidence = divide_risk(self.confidence, pods.pods().len());
+        let all = pods.pods().iter().filter_map(|pod| {
+            Some((growth(pod.series.get(resource)?, range, confidence)?, format!(" in pod {}", pod.pod)))
+        });
+        let rank = |it: &Measurement| {
+            let verdict = it.compare(range, self.needs_proof);
+            (verdict == Verdict::Failed, verdict == Verdict::Inconclusive)
+        };
+        all.max_by(|(one, _), (other, _)| rank(one).cmp(&rank(other)).then(one.value.total_cmp(&other.value)))
+    }
+
+    /// Returns the outcome. If the numbers alone don't explain it, also returns the end of the message.
+    fn decide(&self, measurement: &Measurement, range: Range) -> (Outcome, String) {
+        let is_within = (range.min..=range.max).contains(&measurement.value);
+        match (measurement.compare(range, self.needs_proof), self.describe_gaps()) {
+            (Verdict::Failed, _) => (Outcome::Failed, String::new()),
+            (_, Some(gaps)) => (Outcome::Inconclusive, gaps),
+            (Verdict::Inconclusive, None) => (Outcome::Inconclusive, "; the interval contains the threshold".into()),
+            (Verdict::Passed, None) if is_within => (Outcome::Succeeded, String::new()),
+            (Verdict::Passed, None) => (Outcome::Succeeded, "; the difference is within the noise".into()),
+        }
+    }
+
+    /// Returns the end of a message if the monitor has observed too little of the run for a success.
+    fn describe_gaps(&self) -> Option<String> {
+        let (monitor, (start, end)) = self.monitor.zip(self.state.period)?;
+        let expected = u64::try_from((end - start).num_milliseconds()).ok()? / monitor::bucket_width(monitor).max(1);
+        let evaluations = self.samples.basis.count();
+        if evaluations < expected / 2 {
+            return Some(format!("; only {evaluations} of {expected} evaluations of the monitor had a result"));
+        }
+        (self.samples.values.count() == 0).then(|| "; the monitor found nothing to evaluate".into())
+    }
+
+    fn explain_unknown(&self, count: u64) -> String {
+        let (CheckPlan { metric, min_samples, .. }, baseline) = (self.check, &self.state.baseline);
+        match self.check.statistic {
+            _ if count == 0 && matches!(metric.source, MetricSource::Output { .. }) && self.check.per.is_none() => {
+                "the step never returned this output as a number or a histogram".into()
+            }
+            _ if count < *min_samples => format!("it has {count} of {min_samples} required samples"),
+            Statistic::Ratio => "the divisor is zero".into(),
+            Statistic::Change if !baseline.means.contains_key(&metric.name) => {
+                baseline.rejection.clone().unwrap_or_else(|| "no earlier run has measured it".into())
+            }
+            Statistic::Change => "it needs samples from 4 different times, and a baseline that is not zero".into(),
+            _ if matches!(metric.source, MetricSource::Usage { .. }) => "no pod has 10 samples".into(),
+            _ => "it needs samples from 10 different times".into(),
+        }
+    }
+
+    fn title(&self) -> String {
+        let CheckPlan { metric, per, statistic, .. } = self.check;
+        let per = per.as_ref().map(|per| format!(" to {}", per.name)).unwrap_or_default();
+        format!("{} of {}{per}", statistic.title(), metric.name)
+    }
+
+    /// Returns a text such as `1.8 s (1.6 s to 2.1 s, 240 samples)`.
+    fn describe_value(&self, Measurement { value, low, high, .. }: &Measurement, count: u64) -> String {
+        let has_interval = low < high && (low.is_finite() || high.is_finite());
+        let interval = has_interval.then(|| self.describe_range(Range { min: *low, max: *high }) + ", ");
+        let samples = if count == 1 { "sample" } else { "samples" };
+        format!("{} ({}{count} {samples})", format::value(*value, self.check.unit), interval.unwrap_or_default())
+    }
+
+    fn describe_range(&self, Range { min, max }: Range) -> String {
+        format::interval(min.is_finite().then_some(min), max.is_finite().then_some(max), self.check.unit)
+    }
+}

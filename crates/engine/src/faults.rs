@@ -1,0 +1,56 @@
+//! Influence of injected faults on the outcome of their section.
+
+use chrono::{DateTime, Utc};
+
+use soak_api::{
+    names::reason,
+    status::{Failure, Outcome, OutputValue, SectionKind, SectionStatus, StepState, StepStatus},
+    step::Action,
+};
+use soak_plan::{Plan, classify::is_infrastructure};
+
+/// Returns the injections and `inject` steps of a section.
+fn injections<'a>(plan: &'a Plan, section: &'a SectionStatus) -> impl Iterator<Item = &'a StepStatus> {
+    section.phases.iter().flat_map(move |phase| {
+        phase.steps.iter().filter(move |step| {
+            plan.step(section.section, &phase.name, &step.name).is_some_and(|it| matches!(it.action, Action::Inject(_)))
+        })
+    })
+}
+
+/// Returns why a cycle is inconclusive if one of its faults had no effect.
+pub(super) fn check_effects(plan: &Plan, section: &SectionStatus) -> Option<Failure> {
+    let step =
+        injections(plan, section).find(|step| step.outputs.get("hadEffect") == Some(&OutputValue::Bool(false)))?;
+    (section.section == SectionKind::Cycle).then(|| Failure {
+        reason: reason::NO_EFFECT.into(),
+        message: format!("the fault {} did not have its effect, so the cycle did not test the system", step.name),
+        ..Failure::default()
+    })
+}
+
+/// Returns the name of the injection that was active while the failed step ran. Without a failed step, the whole failed phase counts.
+pub(super) fn explain(plan: &Plan, section: &SectionStatus, failure: &Failure) -> Option<String> {
+    let phase =
+        section.phases.iter().find(|phase| phase.outcome == Some(Outcome::Failed) && !is_infrastructure(failure))?;
+    let failed = phase.steps.iter().filter(|step| step.state == StepState::Failed && !step.tolerated);
+    let (from, until) = match failed.min_by_key(|step| step.finished_at) {
+        Some(step) => (step.started_at?, step.finished_at?),
+        None => (phase.started_at, phase.finished_at?),
+    };
+    find_active(plan, section, from, until)
+}
+
+/// Returns the name of an injection whose fault or recovery overlaps with a period.
+pub(super) fn find_active(
+    plan: &Plan,
+    section: &SectionStatus,
+    from: DateTime<Utc>,
+    until: DateTime<Utc>,
+) -> Option<String> {
+    let overlaps = |step: &&StepStatus| {
+        let Some(OutputValue::Text(injected_at)) = step.outputs.get("injectedAt") else { return false };
+        injected_at.parse::<DateTime<Utc>>().is_ok_and(|at| at <= until) && step.finished_at.is_none_or(|at| at > from)
+    };
+    injections(plan, section).find(overlaps).map(|step| step.name.clone())
+}

@@ -1,0 +1,292 @@
+//! Tests of checks, coverage conditions, baselines and the effects of faults.
+
+use super::{
+    world::{merge, parse},
+    *,
+};
+use crate::baseline;
+use soak_api::{
+    SoakRunStatus,
+    records::{Environment, SummaryRecord},
+    status::BaselineData,
+};
+use soak_plan::{
+    expr::Scope,
+    monitor::{MonitorError, MonitorObservation, Subject, evaluate},
+};
+
+const OUTPUT: &str = "steps.call.outputs.x";
+
+/// Returns criteria with one check. Its metric defaults to [`OUTPUT`].
+fn check(fields: Value) -> Value {
+    json!({"checks": [merge(json!({"name": "c", "metric": OUTPUT}), fields)]})
+}
+
+fn spec(cycles: u32, criteria: Value) -> Value {
+    let mut spec = spec_with_steps(json!([{"name": "call", "http": {"url": "http://shop"}}]));
+    (spec["cycles"], spec["criteria"], spec["cooldown"]) = (cycles.into(), criteria, "1m".into());
+    spec
+}
+
+/// Executes a run whose steps return the given results, by cycle and step.
+fn execute_with(mut world: World, result: impl Fn(u32, &str) -> StepResult) -> SoakRunStatus {
+    loop {
+        world.settle();
+        match live_attempts(&world.status()).pop() {
+            _ if world.status().phase.is_final() => return world.status(),
+            Some((key, _)) => {
+                world.now += TimeDelta::seconds(1);
+                world.finish_step(key.clone(), result(key.cycle, &key.step));
+            }
+            None => world.advance_time(),
+        }
+    }
+}
+
+fn returning(outputs: Value) -> StepResult {
+    StepResult { outputs: serde_json::from_value(outputs).unwrap(), ..StepResult::default() }
+}
+
+/// Executes a run whose output `x` is the number of the cycle.
+fn execute(cycles: u32, criteria: Value) -> SoakRunStatus {
+    execute_with(World::new(spec(cycles, criteria)), |cycle, _| returning(json!({"x": cycle, "all": 100})))
+}
+
+#[track_caller]
+fn expect(status: &SoakRunStatus, phase: RunPhase, part: &str) {
+    let message = &status.check_results().first().unwrap_or_else(|| panic!("{}", status.message)).status.message;
+    assert!(status.phase == phase && message.contains(part), "{:?}: {message}", status.phase);
+}
+
+#[test]
+fn checks_decide_verdict() {
+    use RunPhase::{Failed, Inconclusive, Succeeded};
+    for (fields, phase, part) in [
+        (json!({"statistic": "Max", "max": 12}), Succeeded, "is 12 (12 samples); must be at most 12"),
+        (json!({"statistic": "Max", "max": 11.5}), Failed, "Maximum of steps.call.outputs.x is 12"),
+        (json!({"statistic": "Min", "min": "2"}), Failed, "must be at least 2"),
+        (json!({"statistic": "Mean", "min": 6, "max": 7}), Succeeded, "is 6.5 ("),
+        (json!({"statistic": "Sum", "max": "1k"}), Succeeded, "is 78 "),
+        (json!({"statistic": "P90", "max": 10}), Failed, "P90 of"),
+        (json!({"statistic": "P99", "max": 100}), Inconclusive, "it has 12 of 100 required samples"),
+        (json!({"statistic": "Ratio", "per": "steps.call.outputs.all", "max": "6.5%"}), Succeeded, "is 6.5 % ("),
+        (json!({"statistic": "Ratio", "per": "phases.work", "min": 7}), Failed, "to phases.work is 6.5 ("),
+        (json!({"statistic": "GrowthPerHour", "max": 0}), Failed, "is 59 ("),
+        (json!({"statistic": "Max", "metric": "phases.*", "max": "900ms"}), Failed, "phases.work is 1 s"),
+        (json!({"statistic": "Sum", "metric": "steps.call.outputs.y", "max": 0}), Inconclusive, "never returned"),
+    ] {
+        expect(&execute(12, check(fields)), phase, part);
+    }
+}
+
+#[test]
+fn confidence_requires_whole_interval_within_thresholds() {
+    let criteria = merge(check(json!({"statistic": "Mean", "max": 7})), json!({"confidence": "0.95"}));
+    expect(&execute(12, criteria), RunPhase::Inconclusive, "the interval contains the threshold");
+}
+
+#[test]
+fn percentile_comes_from_merged_histograms() {
+    // The mean of the percentiles of these cycles is below 1.
+    for (slow, phase) in
+        [("0.1:990,5:10", RunPhase::Succeeded), ("0.1:800,5:200", RunPhase::Failed), ("+Inf:200", RunPhase::Failed)]
+    {
+        let world = World::new(spec(10, check(json!({"statistic": "P99", "max": 1}))));
+        let status =
+            execute_with(world, |cycle, _| returning(json!({"x": if cycle == 3 { slow } else { "0.1:1000,5:0" }})));
+        expect(&status, phase, "P99 of");
+    }
+}
+
+#[test]
+fn run_with_checks_fails_early_but_never_succeeds_early() {
+    let early = json!({"earlyStop": "WhenSettled", "minSuccessRate": "0.1"});
+    for (statistic, max, cycles) in [("Max", 3, 4), ("Mean", 3, 10), ("Max", 10, 10)] {
+        let status = execute(10, merge(check(json!({"statistic": statistic, "max": max})), early.clone()));
+        assert_eq!(
+            (status.cycles.completed, status.phase == RunPhase::Failed),
+            (cycles, max == 3),
+            "{}",
+            status.message
+        );
+    }
+    let rate = check(json!({"metric": "cycles", "statistic": "TransientFailureRate", "max": "20%"}));
+    let status = execute_with(World::new(spec(10, merge(rate, early))), |cycle, _| match cycle {
+        1 => StepResult::succeeded(),
+        2 => StepResult::failed("Wrong", ""),
+        _ => StepResult::transient("Busy", ""),
+    });
+    expect(&status, RunPhase::Failed, "is 60 % (");
+}
+
+#[test]
+fn accepted_regression_has_threshold_and_expires() {
+    // The simulation starts on 2027-01-15.
+    for (until, max, phase, part) in [
+        ("2027-01-15", 3, RunPhase::Succeeded, "at most 3; this threshold is accepted until 2027-01-15: issue 7"),
+        ("2027-01-15", 2, RunPhase::Failed, "at most 2"),
+        ("2027-01-14", 3, RunPhase::Failed, "at most 1; the accepted regression expired on 2027-01-14"),
+    ] {
+        let accept = json!({"reason": "issue 7", "until": until, "max": max});
+        let status = execute(3, check(json!({"statistic": "Max", "max": 1, "accept": accept})));
+        expect(&status, phase, part);
+        assert_eq!(status.message.contains("accepted regressions: c"), phase == RunPhase::Succeeded);
+    }
+}
+
+#[test]
+fn run_without_coverage_is_inconclusive() {
+    for (expression, phase, part) in [
+        ("steps.call.outputs.x > 1", RunPhase::Succeeded, "true in 2 of 3 cycles"),
+        ("steps.call.outputs.x > 2", RunPhase::Inconclusive, "must be true in at least 2"),
+        ("steps.call.outputs.y > 0", RunPhase::Inconclusive, "latest error"),
+    ] {
+        expect(
+            &execute(3, json!({"coverage": [{"name": "c", "expression": expression, "minCycles": 2}]})),
+            phase,
+            part,
+        );
+    }
+}
+
+/// Executes a setup of 10 seconds and 10 cycles of 10 seconds, while a monitor is evaluated once per second.
+fn monitored(source: Value, fields: Value, subjects: impl Fn(u32) -> Option<Vec<Subject>>) -> SoakRunStatus {
+    let sleep = json!([{"name": "nap", "sleep": {"duration": "10s"}}]);
+    let monitor = merge(json!({"name": "m", "interval": "1s"}), source);
+    let rest = json!({"setup": sleep, "cycles": 10, "monitors": [monitor], "criteria": check(fields)});
+    let mut world = World::new(merge(spec_with_steps(sleep), rest));
+    let plan = world.plan().monitors[0].clone();
+    for second in 0..110 {
+        let at = world.now + TimeDelta::milliseconds(500);
+        let result =
+            subjects(second).map_or(Err(MonitorError("denied".into())), |it| evaluate(&plan, &Scope::new(), it));
+        let observation = world.monitors.entry("m".into()).or_insert_with(|| MonitorObservation::new(&plan, at));
+        observation.update(at, result, true);
+        let alerts = world.advance_seconds(1).alerts.unwrap_or_default();
+        if let Some(stored) = alerts.monitors.first().and_then(|it| it.series_end) {
+            world.monitors.values_mut().for_each(|it| it.discard_before(stored.timestamp_millis()));
+        }
+    }
+    world.status()
+}
+
+#[test]
+fn monitor_samples_count_once_and_exclude_setup() {
+    let http = || json!({"http": {"url": "http://shop"}});
+    let response = |is_down: bool| {
+        let (status, sample) = if is_down { (503, 900.0) } else { (200, 20.0) };
+        vec![Subject { name: String::new(), sample: Some(sample), value: json!({"status": status}) }]
+    };
+    let rate = || json!({"metric": "monitors.m", "statistic": "FailureRate", "max": "1%"});
+    expect(&monitored(http(), rate(), |at| Some(response(at <= 10))), RunPhase::Succeeded, "is 1 % (");
+    expect(&monitored(http(), rate(), |at| Some(response(at >= 108))), RunPhase::Failed, "100 samples");
+    expect(
+        &monitored(http(), rate(), |at| (at < 20).then(|| response(false))),
+        RunPhase::Inconclusive,
+        "only 10 of 100",
+    );
+    expect(&monitored(http(), rate(), |_| Some(Vec::new())), RunPhase::Inconclusive, "found nothing");
+    let latency = json!({"metric": "monitors.m", "statistic": "Max", "max": "100ms"});
+    expect(&monitored(http(), latency, |at| Some(response(at < 10))), RunPhase::Succeeded, "is 20 ms (100 samples)");
+}
+
+#[test]
+fn leak_of_one_pod_fails_run() {
+    let pod = |name: &str, memory: u32| Subject {
+        name: name.into(),
+        sample: None,
+        value: json!({"uid": name, "memory": memory}),
+    };
+    let leak = json!({"metric": "monitors.m.memory", "statistic": "GrowthPerHour", "max": "1Mi"});
+    let pods = |at| Some(vec![pod("a", 1_000_000 - 1_000 * at), pod("b", 1_000_000 + 1_000 * at)]);
+    expect(&monitored(json!({"podUsage": {}}), leak, pods), RunPhase::Failed, "in pod b is 3.4");
+}
+
+#[test]
+fn first_run_of_schedule_becomes_baseline() {
+    let criteria = merge(check(json!({"statistic": "Change", "max": "10%"})), json!({"baseline": {"lastRuns": 3}}));
+    let night = |level: u32, earlier: Option<&SummaryRecord>| {
+        let (mut world, mut data) = (World::new(spec(12, criteria.clone())), BaselineData::default());
+        if let Some(summary) = earlier {
+            baseline::add(world.plan(), &Environment::default(), summary, &mut data).unwrap();
+        }
+        world.validation = Some(Validation::AcceptedWithBaseline(Box::new(data)));
+        execute_with(world, |cycle, _| returning(json!({"x": level + cycle % 2})))
+    };
+    let first = night(100, None);
+    expect(&first, RunPhase::Inconclusive, "no earlier run");
+    assert!(baseline::is_candidate(&first));
+    let summary = SummaryRecord { checks: first.check_results().to_vec(), ..SummaryRecord::default() };
+    for (level, phase) in [(104, RunPhase::Succeeded), (113, RunPhase::Inconclusive), (130, RunPhase::Failed)] {
+        let status = night(level, Some(&summary));
+        expect(&status, phase, "Change of");
+        assert_eq!(baseline::is_candidate(&status), phase == RunPhase::Succeeded);
+    }
+}
+
+#[test]
+fn incomparable_baseline_is_rejected_with_reason() {
+    let before = json!({
+        "kubernetesVersion": "v1.36.1", "operatorVersion": "", "specDigest": "a", "specGeneration": 1,
+        "parameters": {"users": "10"}, "workloadDigest": "a", "clusterIds": {"": "a"},
+    });
+    let earlier =
+        SummaryRecord { environment: serde_json::from_value(before.clone()).unwrap(), ..SummaryRecord::default() };
+    let add = |change: &Value, ignore: &[&str]| {
+        let criteria = merge(
+            check(json!({"statistic": "Change", "max": "1%"})),
+            json!({"baseline": {"run": "a", "ignore": ignore}}),
+        );
+        let now = serde_json::from_value(merge(before.clone(), change.clone())).unwrap();
+        baseline::add(&parse(spec(1, criteria)).unwrap(), &now, &earlier, &mut BaselineData::default())
+    };
+    assert_eq!(add(&json!({"kubernetesVersion": "v1.36.2", "specDigest": "b"}), &[]), Ok(()));
+    for (change, kind, part) in [
+        (json!({"parameters": {"users": "20"}}), "Parameters", "parameter users was `10` and is now `20`"),
+        (json!({"workloadDigest": "b"}), "Spec", "phases"),
+        (json!({"kubernetesVersion": "v1.37.0"}), "Versions", "had Kubernetes v1.36 and now has v1.37"),
+        (json!({"clusterIds": {"": "b"}}), "Cluster", "a different cluster"),
+    ] {
+        assert!(add(&change, &[]).unwrap_err().contains(part), "{kind}");
+        assert_eq!(add(&change, &[kind]), Ok(()));
+    }
+}
+
+#[test]
+fn invalid_check_names_field_and_accepted_values() {
+    for (fields, part) in [
+        (json!({"metric": "phases.wrok"}), "metric: phase wrok does not exist (available: work)"),
+        (json!({"metric": "latency"}), "metric: must be cycle, "),
+        (json!({"max": null}), "min or max is required"),
+        (json!({"max": "2s"}), "max: must be a number or a quantity"),
+        (json!({"max": "inf"}), "max: must be a number"),
+        (json!({"min": 9}), "min: must not be larger"),
+        (json!({"metric": "cycles", "statistic": "FailureRate"}), "max: must be a percentage"),
+        (json!({"statistic": "FailureRate"}), "statistic: FailureRate requires"),
+        (json!({"statistic": "Ratio"}), "per: must be set"),
+        (json!({"statistic": "Change", "max": "5%"}), "baseline: is required"),
+        (json!({"accept": {"reason": "x", "until": "soon", "max": 9}}), "accept.until: must be a date"),
+    ] {
+        let error =
+            parse(spec(1, check(merge(json!({"statistic": "Max", "max": 5}), fields)))).unwrap_err().to_string();
+        assert!(error.contains(part), "{error}");
+    }
+}
+
+#[test]
+fn faults_explain_failures_and_need_their_effect() {
+    let fault = json!({"name": "kill", "inject": {"template": {"target": {"name": "web"}, "podKill": {}}}});
+    let steps = spec_with_steps(json!([fault, {"name": "call", "http": {"url": "http://shop"}}]));
+    let status = execute_with(World::new(merge(steps, json!({"cycles": 4}))), |cycle, step| {
+        let injected = returning(json!({"injectedAt": "2027-01-15T08:00:00Z", "hadEffect": cycle != 2}));
+        match (cycle, step) {
+            (3, "kill") => StepResult { outputs: injected.outputs, ..StepResult::failed(reason::NOT_RECOVERED, "") },
+            (_, "kill") => injected,
+            (4, _) => StepResult::failed("Wrong", "after the recovery"),
+            _ => StepResult::succeeded(),
+        }
+    });
+    let counts = &status.cycles;
+    assert_eq!((counts.succeeded, counts.inconclusive, counts.failed, counts.failures_during_faults), (1, 1, 2, 1));
+    assert!(status.recent_cycles[1].reason.starts_with("NoEffect: the fault kill"));
+}

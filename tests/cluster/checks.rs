@@ -1,0 +1,87 @@
+//! `criteria.checks` with a baseline, and the effects of faults.
+
+use serde_json::{Value, json};
+
+use crate::support::{Namespace, Operator, plugin};
+use soak_api::names::{label, reason};
+
+fn config_map(value: u32) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "system"}, "data": {"value": value.to_string()}})
+}
+
+fn object_ref() -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "system"})
+}
+
+async fn create_namespace(prefix: &str) -> Namespace {
+    let namespace = Namespace::create(prefix).await;
+    namespace.allow("maps", json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}])).await;
+    namespace
+}
+
+#[tokio::test]
+async fn run_is_compared_with_baseline_that_its_account_can_read() {
+    let namespace = create_namespace("baseline").await;
+    let _operator = Operator::start(&namespace);
+    let start = async |name: &str, value: u32, baseline: Value, cooldown: &str| {
+        namespace.apply(config_map(value)).await;
+        let read = json!({
+            "name": "read", "outputs": [{"name": "size", "value": "int(object.data.value)"}],
+            "wait": {"objectRef": object_ref(), "successCondition": "object.data.value == params.value"},
+        });
+        let check = json!({"name": "size", "metric": "steps.read.outputs.size", "statistic": "Change", "max": "10%"});
+        let mut spec = json!({
+            "serviceAccountName": "soak", "cycles": 4, "cooldown": cooldown, "phases": [{"name": "work", "steps": [read]}],
+            "parameters": [{"name": "value", "value": value.to_string()}], "criteria": {"checks": [check], "baseline": baseline},
+        });
+        spec["criteria"]["baseline"]["ignore"] = json!(["Parameters"]);
+        let metadata = json!({"name": name, "labels": {label::SCHEDULE: "nightly"}});
+        namespace
+            .apply(json!({"apiVersion": "soak.dev/v1alpha1", "kind": "SoakRun", "metadata": metadata, "spec": spec}))
+            .await;
+    };
+    let expect = async |name: &str, reason: &str, part: &str| {
+        let status = namespace.wait_until_finished(name).await.status.unwrap();
+        assert!(status.reason == reason && status.message.contains(part), "{}: {}", status.reason, status.message);
+    };
+    start("first", 100, json!({"lastRuns": 3}), "10ms").await;
+    let is_denied = |run: &soak_api::SoakRun| run.status.as_ref().is_some_and(|it| it.message.contains("soakruns"));
+    namespace.wait_until("first", "reported the missing permission", is_denied).await;
+    namespace
+        .allow("runs", json!([{"apiGroups": ["soak.dev"], "resources": ["soakruns"], "verbs": ["get", "list"]}]))
+        .await;
+    expect("first", reason::NO_BASELINE, "no earlier run").await;
+    start("same", 100, json!({"run": "first"}), "10ms").await;
+    expect("same", reason::CRITERIA_MET, "1 of 1 checks succeeded").await;
+    start("worse", 150, json!({"lastRuns": 3}), "10ms").await;
+    expect("worse", reason::CRITERIA_NOT_MET, "since 2 earlier runs is 50 %").await;
+    start("other", 100, json!({"run": "first"}), "20ms").await;
+    expect("other", reason::BASELINE_UNUSABLE, "run first is not comparable").await;
+    let trend = String::from_utf8(plugin(&namespace, &["trend", "first", "same", "worse"]).stdout).unwrap();
+    assert!(trend.contains("▁▁█") && trend.contains("since 2 earlier runs is 50 %"), "{trend}");
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn cycle_whose_fault_had_no_effect_is_inconclusive() {
+    let namespace = create_namespace("effect").await;
+    namespace
+        .allow("faults", json!([{"apiGroups": ["soak.dev"], "resources": ["failureinjections"], "verbs": ["*"]}]))
+        .await;
+    namespace.apply(config_map(1)).await;
+    let _operator = Operator::start(&namespace);
+    let deletion = |condition: &str, timeout: &str| {
+        let effect = json!({"objectRef": object_ref(), "successCondition": condition, "timeout": timeout});
+        let template = json!({"target": object_ref(), "delete": {}, "effect": effect});
+        json!({"phases": [{"name": "work", "steps": [{"name": "remove", "inject": {"template": template}}]}]})
+    };
+    namespace.create_run("with", deletion("object == null", "2m")).await;
+    let status = namespace.wait_until_finished("with").await.status.unwrap();
+    assert_eq!(status.reason, reason::CRITERIA_MET, "{}", status.message);
+    namespace.apply(config_map(1)).await;
+    namespace.create_run("without", deletion("object.data.value == '2'", "1s")).await;
+    let status = namespace.wait_until_finished("without").await.status.unwrap();
+    assert_eq!(status.reason, reason::INCONCLUSIVE, "{}", status.message);
+    assert!(status.recent_cycles[0].reason.starts_with(reason::NO_EFFECT), "{:?}", status.recent_cycles);
+    namespace.delete().await;
+}
