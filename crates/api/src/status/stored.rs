@@ -5,7 +5,7 @@
 
 use std::{
     collections::BTreeMap,
-    io::{Read, Write},
+    io::{BufWriter, Read},
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -356,9 +356,10 @@ fn write(status: &SoakRunStatus) -> serde_json::Result<String> {
 }
 
 fn encode(status: &SoakRunStatus) -> serde_json::Result<String> {
-    let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
-    SoakRunStatus::serialize(status, &mut serde_json::Serializer::new(&mut encoder))?;
-    encoder.flush().map_err(serde_json::Error::io)?;
+    // Each write to the encoder is expensive, and the serializer writes a few bytes at a time.
+    let mut buffer = BufWriter::new(DeflateEncoder::new(Vec::new(), Compression::fast()));
+    SoakRunStatus::serialize(status, &mut serde_json::Serializer::new(&mut buffer))?;
+    let encoder = buffer.into_inner().map_err(|error| serde_json::Error::io(error.into_error()))?;
     let bytes = encoder.finish().map_err(serde_json::Error::io)?;
     let mut text = format!("{VERSION}:");
     STANDARD.encode_string(bytes, &mut text);
