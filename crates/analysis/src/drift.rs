@@ -11,6 +11,8 @@ pub const MIN_VALUES: usize = 10;
 const SETTLING: f64 = 0.6;
 /// Chance that values that have settled seem to continue their change.
 const SETTLED_SIGNIFICANCE: f64 = 0.11;
+/// Minimum number of values for each degree of freedom of a slope. A short series can look independent by chance.
+const VALUES_PER_FREEDOM: f64 = 3.0;
 
 /// Direction of a drift.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -73,7 +75,8 @@ impl Fit {
         let times: Vec<f64> = times.iter().map(|time| time - times[0]).collect();
         let (times, values) = (block_means(&times), block_means(&limit_outliers(&values)));
         let ones = vec![1.0; times.len()];
-        let slope = coefficient(&values, &[ones.clone(), times.clone()])?;
+        let mut slope = coefficient(&values, &[ones.clone(), times.clone()])?;
+        slope.freedom = slope.freedom.min(values.len() as f64 / VALUES_PER_FREEDOM);
         let mean = values.iter().sum::<f64>() / values.len() as f64;
         let change = slope.value * (times[times.len() - 1] - times[0]);
         let knot = times[0] + SETTLING * (times[times.len() - 1] - times[0]);

@@ -31,7 +31,7 @@ spec:
         accept: {reason: issue 412, until: "2027-01-31", max: 25%}
     coverage:
       - {name: retried, expression: steps.users.outputs.retries > 0, minCycles: 3}
-    baseline: {run: release-1, ignore: [Versions]}   # or lastRuns, or path
+    baseline: {run: release-1, ignore: [Versions]}   # or lastRuns: 7, or path: release-1/UID/a1
   holdOnFailure: 2h                              # time to inspect the objects of a failed cycle
   failurePolicy: {maxFailures: 20, maxConsecutiveFailures: 5, stopOnFailure: false}
   failureRules:

@@ -31,13 +31,14 @@ fn spec(cycles: u32, criteria: Value) -> Value {
 /// Executes a run whose steps return the given results, by cycle and step.
 fn execute_with(mut world: World, result: impl Fn(u32, &str) -> StepResult) -> SoakRunStatus {
     loop {
-        world.settle();
+        let has_changed = world.reconcile();
         match live_attempts(&world.status()).pop() {
             _ if world.status().phase.is_final() => return world.status(),
             Some((key, _)) => {
                 world.now += TimeDelta::seconds(1);
                 world.finish_step(key.clone(), result(key.cycle, &key.step));
             }
+            None if has_changed => {}
             None => world.advance_time(),
         }
     }
