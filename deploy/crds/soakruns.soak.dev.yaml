@@ -1586,14 +1586,164 @@ spec:
               criteria:
                 description: Criteria that determine whether the run succeeds.
                 properties:
+                  baseline:
+                    description: Earlier runs for checks with the statistic `Change`.
+                    nullable: true
+                    properties:
+                      ignore:
+                        description: 'Differences that don''t prevent a comparison: `Parameters`, `Spec`, `Versions` or `Cluster`.'
+                        items:
+                          description: Difference between two runs that prevents their comparison.
+                          enum:
+                          - Parameters
+                          - Spec
+                          - Versions
+                          - Cluster
+                          type: string
+                        maxItems: 4
+                        type: array
+                      lastRuns:
+                        description: Number of the latest successful runs of the same schedule, from 1 to 20.
+                        maximum: 20.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      path:
+                        description: Directory of a run attempt in the object store, below the directory of the namespace, such as `release-1/UID/a1`.
+                        maxLength: 320
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      run:
+                        description: Name of a finished run in the same namespace.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    type: object
+                  checks:
+                    description: Thresholds for metrics over the whole run. If a check fails, the run fails. If it has too few samples, the run is inconclusive.
+                    items:
+                      description: Thresholds for a statistic of a metric over the whole run.
+                      properties:
+                        accept:
+                          description: Known regression, for which other thresholds apply until a date.
+                          nullable: true
+                          properties:
+                            max:
+                              description: Largest allowed value until that day.
+                              x-kubernetes-preserve-unknown-fields: true
+                            min:
+                              description: Smallest allowed value until that day. At least one of `min` and `max` is required.
+                              x-kubernetes-preserve-unknown-fields: true
+                            reason:
+                              description: Reason why the regression is accepted, such as a link to an issue.
+                              maxLength: 200
+                              minLength: 1
+                              type: string
+                            until:
+                              description: Last day (UTC) on which a run can start with these thresholds, such as `"2027-01-31"`.
+                              maxLength: 10
+                              type: string
+                          required:
+                          - reason
+                          - until
+                          type: object
+                        max:
+                          description: Largest allowed value, in the same format as `min`.
+                          x-kubernetes-preserve-unknown-fields: true
+                        metric:
+                          description: 'Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`. Samples of a monitor: `monitors.NAME`, and for `podUsage` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`.'
+                          maxLength: 200
+                          minLength: 1
+                          type: string
+                        min:
+                          description: Smallest allowed value, such as `100`, `2s`, `10Mi` or `5%`. At least one of `min` and `max` is required.
+                          x-kubernetes-preserve-unknown-fields: true
+                        minSamples:
+                          description: Number of samples below which the check is inconclusive. The default depends on the statistic, such as 100 for `P99`.
+                          maximum: 1000000000.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        name:
+                          description: Name of the check.
+                          maxLength: 40
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        per:
+                          description: Name of the metric by which `metric` is divided. Required for the statistic `Ratio`.
+                          maxLength: 200
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        statistic:
+                          description: 'Statistic that is compared with the thresholds: `Min`, `Max`, `Mean`, `Sum`, `P50`, `P90`, `P95`, `P99`, `Ratio`, `FailureRate`, `TransientFailureRate`, `GrowthPerHour`, or `Change` since the baseline.'
+                          enum:
+                          - Min
+                          - Max
+                          - Mean
+                          - Sum
+                          - P50
+                          - P90
+                          - P95
+                          - P99
+                          - Ratio
+                          - FailureRate
+                          - TransientFailureRate
+                          - GrowthPerHour
+                          - Change
+                          type: string
+                      required:
+                      - metric
+                      - name
+                      - statistic
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                   confidence:
-                    description: Confidence with which the verdict must hold, as a decimal such as `"0.95"`. With too few cycles, the run is inconclusive. If unset, the measured success rate is compared with `minSuccessRate`.
+                    description: Confidence with which the verdict must hold, as a decimal such as `"0.95"`. With too few cycles, the run is inconclusive. If unset, the measured values are compared with `minSuccessRate` and the thresholds of the checks.
                     maxLength: 12
                     nullable: true
                     pattern: ^0\.[0-9]*[1-9][0-9]*$
                     type: string
+                  coverage:
+                    description: Situations that the run must have tested. If one occurred too rarely, the run is inconclusive.
+                    items:
+                      description: Situation that a run must have tested.
+                      properties:
+                        expression:
+                          description: CEL condition that is evaluated at the end of each cycle, such as `steps.load.outputs.retries > 0`.
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        minCycles:
+                          description: Minimum number of cycles in which the condition must be true. Defaults to 1.
+                          maximum: 1000000.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        name:
+                          description: Name of the situation. It must differ from the names of the checks.
+                          maxLength: 40
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - expression
+                      - name
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                   earlyStop:
-                    description: 'Policy for ending the run early. `Never` (default): all cycles run. `WhenSettled`: the run ends when the remaining cycles can''t change the verdict. `Sequential`: the success rate is tested after each cycle, and the run ends as soon as it meets or misses the criteria.'
+                    description: 'Policy for ending the run early. `Never` (default): all cycles run. `WhenSettled`: the run ends when the remaining cycles can''t change the verdict. `Sequential`: the success rate is tested after each cycle, and the run ends as soon as it meets or misses the criteria. A run with `checks` can fail early, but never succeeds early.'
                     enum:
                     - Never
                     - WhenSettled
@@ -5504,6 +5654,30 @@ spec:
                 description: Internal state of the operator, compressed. `kubectl soak debug checkpoint` prints it.
                 maxLength: 524288
                 type: string
+              checks:
+                description: Results of `spec.criteria.checks` and `spec.criteria.coverage`. They are updated after each cycle.
+                items:
+                  description: Outcome of a check or a coverage condition, with its explanation.
+                  properties:
+                    message:
+                      description: Measured value, confidence interval, number of samples and threshold, in one sentence.
+                      type: string
+                    name:
+                      description: Name of the check or the coverage condition.
+                      type: string
+                    outcome:
+                      description: Outcome over all completed cycles.
+                      enum:
+                      - Succeeded
+                      - Failed
+                      - Inconclusive
+                      type: string
+                  required:
+                  - message
+                  - name
+                  - outcome
+                  type: object
+                type: array
               clusters:
                 description: Clusters of the run.
                 items:
@@ -5602,6 +5776,10 @@ spec:
                     type: integer
                   failed:
                     description: Number of failed cycles.
+                    minimum: 0.0
+                    type: integer
+                  failuresDuringFaults:
+                    description: Number of failed cycles whose failure occurred during an injected fault or the recovery from it.
                     minimum: 0.0
                     type: integer
                   inconclusive:

@@ -409,7 +409,7 @@ spec:
                               pattern: ^(GET|HEAD|POST|PUT)$
                               type: string
                             successCondition:
-                              description: CEL condition on `response` and `object` under which the probe succeeds. `response` has `status`, `headers`, `body` and `json`. `object` is the possible target, or in `recovery` the object in `objectRef`. Without a response within 3s, the probe fails.
+                              description: CEL condition on `response` and `object` under which the probe succeeds. `response` has `status`, `headers`, `body` and `json`. `object` is the possible target, or the object in `objectRef`. Without a response within 3s, the probe fails, except in `effect`.
                               maxLength: 4096
                               minLength: 1
                               type: string
@@ -568,6 +568,108 @@ spec:
                   rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                 - message: must be longer than 0s
                   rule: self.matches('[1-9]')
+              effect:
+                description: Condition that must become true while the fault is active. Otherwise, the injection ends with the reason `NoEffect`, and its cycle is inconclusive.
+                nullable: true
+                properties:
+                  objectRef:
+                    description: Object that shows the effect. Requires `successCondition`.
+                    nullable: true
+                    properties:
+                      apiVersion:
+                        description: API version of the object, such as `apps/v1`.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      kind:
+                        description: Kind of the object, such as `StatefulSet`.
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      name:
+                        description: Name of the object.
+                        maxLength: 1024
+                        minLength: 1
+                        type: string
+                      namespace:
+                        description: Namespace of the object. Defaults to the namespace of the run or injection.
+                        maxLength: 1024
+                        nullable: true
+                        type: string
+                    required:
+                    - apiVersion
+                    - kind
+                    - name
+                    type: object
+                  probe:
+                    description: HTTP request whose response shows the effect. It is repeated every 500ms. Without a response, `response.status` is 0.
+                    nullable: true
+                    properties:
+                      body:
+                        description: Body of the request. It can contain expressions on `object`.
+                        maxLength: 16384
+                        nullable: true
+                        type: string
+                      headers:
+                        description: HTTP headers of the request.
+                        items:
+                          description: HTTP header.
+                          properties:
+                            name:
+                              description: Name of the header.
+                              maxLength: 256
+                              minLength: 1
+                              type: string
+                            value:
+                              description: Value of the header.
+                              maxLength: 4096
+                              type: string
+                          required:
+                          - name
+                          - value
+                          type: object
+                        maxItems: 16
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      method:
+                        description: 'HTTP method: `GET` (default), `HEAD`, `POST` or `PUT`.'
+                        nullable: true
+                        pattern: ^(GET|HEAD|POST|PUT)$
+                        type: string
+                      successCondition:
+                        description: CEL condition on `response` and `object` under which the probe succeeds. `response` has `status`, `headers`, `body` and `json`. `object` is the possible target, or the object in `objectRef`. Without a response within 3s, the probe fails, except in `effect`.
+                        maxLength: 4096
+                        minLength: 1
+                        type: string
+                      url:
+                        description: URL of the request. It can contain expressions on `object`, such as `http://${object.status.podIP}:2379/health`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`.
+                        maxLength: 2048
+                        minLength: 1
+                        type: string
+                    required:
+                    - successCondition
+                    - url
+                    type: object
+                  successCondition:
+                    description: CEL condition on `object` that is true if the fault has its effect, such as `!ready(object)`. `object` is null if the object doesn't exist. Requires `objectRef`.
+                    maxLength: 4096
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  timeout:
+                    description: Maximum time until the effect of a fault without a duration, such as `podKill`. Defaults to 30s. Other faults must have their effect within their `duration`.
+                    maxLength: 32
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
+                      rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                type: object
+                x-kubernetes-validations:
+                - message: either probe or both objectRef and successCondition are required
+                  rule: has(self.objectRef) == has(self.successCondition) && (has(self.objectRef) || has(self.probe))
               kubeconfigSecretRef:
                 description: Secret with the kubeconfig of the cluster on which the fault is injected. The service account needs permission to read the Secret, and the user of the kubeconfig needs the permissions for the fault. Defaults to the operator's cluster.
                 nullable: true
@@ -845,7 +947,7 @@ spec:
                         pattern: ^(GET|HEAD|POST|PUT)$
                         type: string
                       successCondition:
-                        description: CEL condition on `response` and `object` under which the probe succeeds. `response` has `status`, `headers`, `body` and `json`. `object` is the possible target, or in `recovery` the object in `objectRef`. Without a response within 3s, the probe fails.
+                        description: CEL condition on `response` and `object` under which the probe succeeds. `response` has `status`, `headers`, `body` and `json`. `object` is the possible target, or the object in `objectRef`. Without a response within 3s, the probe fails, except in `effect`.
                         maxLength: 4096
                         minLength: 1
                         type: string
@@ -1043,7 +1145,7 @@ spec:
                         pattern: ^(GET|HEAD|POST|PUT)$
                         type: string
                       successCondition:
-                        description: CEL condition on `response` and `object` under which the probe succeeds. `response` has `status`, `headers`, `body` and `json`. `object` is the possible target, or in `recovery` the object in `objectRef`. Without a response within 3s, the probe fails.
+                        description: CEL condition on `response` and `object` under which the probe succeeds. `response` has `status`, `headers`, `body` and `json`. `object` is the possible target, or the object in `objectRef`. Without a response within 3s, the probe fails, except in `effect`.
                         maxLength: 4096
                         minLength: 1
                         type: string
@@ -1224,6 +1326,11 @@ spec:
                 x-kubernetes-list-type: map
               deadline:
                 description: Time at which the operator starts to revert the fault, unless it ends earlier.
+                format: date-time
+                nullable: true
+                type: string
+              effectObservedAt:
+                description: Time at which the condition in `spec.effect` was first true.
                 format: date-time
                 nullable: true
                 type: string
