@@ -23,34 +23,39 @@ pub struct Measurement {
     pub value: f64,
     pub low: f64,
     pub high: f64,
-    /// Set for growth and change, which noise alone can move across a threshold. An excess up to this size is irrelevant, unless it is
-    /// significant.
-    tolerance: Option<f64>,
+    /// Distance from a threshold that is too small to matter, unless the whole interval is beyond the threshold.
+    tolerance: f64,
+    /// Whether noise alone often moves the value across a threshold, so that only the interval can show a failure.
+    is_noisy: bool,
 }
 
 impl Measurement {
     /// Returns a value that is not an estimate, such as a maximum.
     pub const fn exact(value: f64) -> Self {
-        Self { value, low: value, high: value, tolerance: None }
+        Self { value, low: value, high: value, tolerance: 0.0, is_noisy: false }
     }
 
     fn new(value: f64, error: Option<Estimate>, confidence: f64) -> Self {
         let interval = error.map(|error| Estimate { value, ..error }.interval(confidence));
         let (low, high) = interval.unwrap_or((f64::NEG_INFINITY, f64::INFINITY));
-        Self { value, low, high, tolerance: None }
+        Self { value, low, high, tolerance: 0.0, is_noisy: false }
+    }
+
+    /// Removes the negative part of the interval, unless the smallest sample is negative.
+    fn with_sign_of(self, smallest: f64) -> Self {
+        if smallest >= 0.0 && self.low.is_finite() { Self { low: self.low.max(0.0), ..self } } else { self }
     }
 
     /// Returns whether the statistic is within the range. If `needs_proof` is set, the whole interval must be inside or outside.
     pub fn compare(&self, range: Range, needs_proof: bool) -> Verdict {
         let is_within = |low: f64, high: f64| range.min <= low && high <= range.max;
-        let tolerance = self.tolerance.unwrap_or(0.0);
         if self.high < range.min || self.low > range.max {
             Verdict::Failed
         } else if is_within(self.low, self.high)
-            || (!needs_proof && is_within(self.value + tolerance, self.value - tolerance))
+            || (!needs_proof && is_within(self.value + self.tolerance, self.value - self.tolerance))
         {
             Verdict::Passed
-        } else if needs_proof || self.tolerance.is_some() {
+        } else if needs_proof || self.is_noisy {
             Verdict::Inconclusive
         } else {
             Verdict::Failed
@@ -119,13 +124,17 @@ impl Samples {
 
     /// Returns the mean, or `None` without samples.
     pub fn mean(&self, confidence: f64) -> Option<Measurement> {
-        (self.count() > 0).then(|| Measurement::new(self.sum() / self.count() as f64, self.mean_error(), confidence))
+        let smallest = self.min()?;
+        Some(Measurement::new(self.sum() / self.count() as f64, self.mean_error(), confidence).with_sign_of(smallest))
     }
 
     /// Returns the sum divided by the sum of `divisor`, whose samples must have the same times. Returns `None` if that sum is zero.
     pub fn ratio(&self, divisor: &Self, confidence: f64) -> Option<Measurement> {
         let value = Some(self.sum() / divisor.sum()).filter(|value| value.is_finite())?;
-        Some(Measurement::new(value, ratio_error(&self.sums(), &divisor.sums()), confidence))
+        Some(
+            Measurement::new(value, ratio_error(&self.sums(), &divisor.sums()), confidence)
+                .with_sign_of(self.min()?.min(divisor.min()?)),
+        )
     }
 
     /// Returns the share of samples that are 1 instead of 0.
@@ -152,7 +161,15 @@ impl Samples {
             let widen = |end: f64| (end + sign * end.abs() * self.sketch.relative_error()).max(min).min(max);
             end.map_or(sign * f64::INFINITY, widen)
         };
-        Some(Measurement { value, low: end(low, -1.0), high: end(high.map(|rank| rank + 1), 1.0), tolerance: None })
+        // The bounds of a histogram often equal the threshold, and the sketch can round them up.
+        let tolerance = value.abs() * self.sketch.relative_error();
+        Some(Measurement {
+            value,
+            low: end(low, -1.0),
+            high: end(high.map(|rank| rank + 1), 1.0),
+            tolerance,
+            is_noisy: false,
+        })
     }
 
     /// Returns the change of the mean as a share of the mean of earlier runs, each given by its mean and its number of samples. As in
@@ -169,10 +186,8 @@ impl Samples {
         let base = before.iter().map(|run| run.value / before.len() as f64).sum::<f64>().abs();
         let shift = Difference::new(&before, &after, Thresholds::default().usual_variation)?.between_versions;
         let relative = Estimate { value: shift.value / base, error: shift.error / base, ..shift };
-        (relative.value.is_finite() && relative.error.is_finite()).then(|| Measurement {
-            tolerance: Some(0.0),
-            ..Measurement::new(relative.value, Some(relative), confidence)
-        })
+        (relative.value.is_finite() && relative.error.is_finite())
+            .then(|| Measurement { is_noisy: true, ..Measurement::new(relative.value, Some(relative), confidence) })
     }
 
     fn sums(&self) -> Vec<f64> {
@@ -203,8 +218,12 @@ pub fn growth(series: &Series, range: Range, confidence: f64) -> Option<Measurem
     let (hours, means): (Vec<f64>, Vec<f64>) = series.buckets().iter().map(point).unzip();
     let fit = Fit::new(&hours, &means)?;
     let irrelevant = Thresholds::default().smallest_share * f64::from(series.total()?.mean).abs();
-    let tolerance = Some(irrelevant / (hours.last()? - hours.first()?));
-    let measure = |slope: Estimate| Measurement { tolerance, ..Measurement::new(slope.value, Some(slope), confidence) };
+    let tolerance = irrelevant / (hours.last()? - hours.first()?);
+    let measure = |slope: Estimate| Measurement {
+        tolerance,
+        is_noisy: true,
+        ..Measurement::new(slope.value, Some(slope), confidence)
+    };
     let whole = measure(fit.slope);
     let is_warm_up = !fit.continues && whole.compare(range, false) != Verdict::Passed;
     Some(fit.late_slope.filter(|_| is_warm_up).map_or(whole, measure))
@@ -236,6 +255,15 @@ mod tests {
             growth(&memory.series, at_most(0.0), 0.95).map(|it| it.compare(at_most(0.0), false))
         };
         assert_eq!([0, 200, 600].map(verdict), [Verdict::Passed, Verdict::Passed, Verdict::Failed].map(Some));
+    }
+
+    #[test]
+    fn percentile_that_equals_threshold_is_within_it() {
+        for median in [0.25, 0.5, 1.0, 1.5, 2.0, 2.5] {
+            let measured = samples([0.1, median, median, 9.0]).quantile(0.5, 0.95);
+            let verdicts = [median, median * 0.97].map(|max| measured.map(|it| it.compare(at_most(max), false)));
+            assert_eq!(verdicts, [Verdict::Passed, Verdict::Failed].map(Some), "{median}");
+        }
     }
 
     #[test]

@@ -155,7 +155,7 @@ impl Evaluation<'_> {
             (_, Some(gaps)) => (Outcome::Inconclusive, gaps),
             (Verdict::Inconclusive, None) => (Outcome::Inconclusive, "; the interval contains the threshold".into()),
             (Verdict::Passed, None) if is_within => (Outcome::Succeeded, String::new()),
-            (Verdict::Passed, None) => (Outcome::Succeeded, "; the difference is within the noise".into()),
+            (Verdict::Passed, None) => (Outcome::Succeeded, "; the difference is too small to measure".into()),
         }
     }
 
