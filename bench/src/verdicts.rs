@@ -4,9 +4,9 @@ use std::time::Instant;
 
 use fastrand::Rng;
 use soak_analysis::{
-    Changes, Direction, Interval, Measurement, Range, Samples, Search, Sketch, Thresholds, Verdict, anytime_verdict,
-    associations, change_points, compare, drifts, growth, percentile, quantile_interval, success_interval,
-    success_verdict,
+    Changes, Direction, Interval, Measurement, Range, Samples, Search, Series, Sketch, Thresholds, Verdict,
+    anytime_verdict, associations, change_points, compare, drifts, growth, percentile, quantile_interval,
+    success_interval, success_verdict,
 };
 
 use crate::results::{Results, number, rounded};
@@ -89,6 +89,14 @@ fn measure_checks(results: &mut Results) {
     let rising = |rng: &mut Rng| warm_up(rng).iter().map(|value| 2.0 * MEAN - value).collect::<Vec<_>>();
     results.at_most("checkGrowthFalseAlarmRateWarmUp", share(|rng| grows(&rising(rng)) == failed), 0.1);
     results.at_least("checkLeakFoundRate", share(|rng| grows(&leak(rng)) == failed), 0.95);
+    // The status has fewer means for each pod.
+    let grows_in_pod = |values: &[f64]| {
+        let mut series = Series::new(24, 1);
+        series.merge_range(&samples(values).series, i64::MIN, i64::MAX);
+        verdict(growth(&series, at_most(0.0), CONFIDENCE), 0.0) == failed
+    };
+    results.at_most("checkPodGrowthFalseAlarmRateAr09", share(|rng| grows_in_pod(&noise(rng, 200, 0.9))), 0.1);
+    results.record("checkPodLeakFoundRate", share(|rng| grows_in_pod(&leak(rng))));
     for percent in [0_u8, 10, 15, 25] {
         let change = |rng: &mut Rng| {
             let earlier = [0; 7].map(|_| (night(rng, 0.5, 0.03, 0.0).iter().sum::<f64>() / 50.0, 50));

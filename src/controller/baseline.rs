@@ -21,8 +21,8 @@ use soak_plan::Validation;
 
 /// Maximum number of runs of a schedule that are listed.
 const MAX_LISTED: usize = 1_000;
-/// Maximum number of runs of a schedule that are read, newest first.
-const MAX_READ: usize = 50;
+/// Maximum number of runs of a schedule that are read, newest first. A schedule keeps up to 200 failed runs.
+const MAX_READ: usize = 220;
 
 /// Reason why an earlier run is not part of the baseline.
 enum Problem {

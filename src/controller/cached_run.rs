@@ -15,7 +15,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value, value::RawValue};
 
 use super::cached_content::{CachedObject, Content, MAX_SHORT_CONTENT};
-use soak_api::{SoakRun, SoakSchedule, limits, status::RunPhase};
+use soak_api::{SoakRun, SoakSchedule, limits, names::reason, status::RunPhase};
 use soak_engine::schedule::RunObservation;
 use soak_plan::template;
 
@@ -68,6 +68,7 @@ struct ScheduledRun {
     uid: String,
     scheduled_at: Option<DateTime<Utc>>,
     finished_at: Option<DateTime<Utc>>,
+    is_first_baseline: bool,
     aborting: bool,
 }
 
@@ -103,6 +104,7 @@ impl<'de> Deserialize<'de> for RawJson {
 #[serde(default, rename_all = "camelCase")]
 struct SelectedFields {
     phase: Value,
+    reason: Value,
     finished_at: Value,
     abort: Value,
 }
@@ -133,6 +135,7 @@ impl ScheduledRun {
             uid: owner.uid.clone(),
             scheduled_at: metadata.annotations.scheduled_at.as_ref().and_then(|at| at.parse().ok()),
             finished_at: status.finished_at.as_str().and_then(|at| at.parse().ok()),
+            is_first_baseline: status.reason == reason::NO_BASELINE,
             aborting: spec.read_fields().abort == true,
         })
     }
@@ -155,6 +158,7 @@ impl CachedRun {
             created_at: created.and_then(|at| DateTime::from_timestamp(at.0.as_second(), 0)).unwrap_or_default(),
             finished_at: schedule.finished_at,
             scheduled_at: schedule.scheduled_at,
+            is_first_baseline: schedule.is_first_baseline,
             aborting: schedule.aborting,
             deleting: self.metadata.deletion_timestamp.is_some(),
         })

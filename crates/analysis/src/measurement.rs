@@ -184,6 +184,9 @@ impl Samples {
         };
         let before: Vec<Estimate> = earlier.iter().map(with_error).collect();
         let base = before.iter().map(|run| run.value / before.len() as f64).sum::<f64>().abs();
+        if base == 0.0 && after.value == 0.0 {
+            return Some(Measurement::exact(0.0));
+        }
         let shift = Difference::new(&before, &after, Thresholds::default().usual_variation)?.between_versions;
         let relative = Estimate { value: shift.value / base, error: shift.error / base, ..shift };
         (relative.value.is_finite() && relative.error.is_finite())

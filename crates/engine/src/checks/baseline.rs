@@ -29,13 +29,13 @@ pub fn add(
 ) -> Result<(), String> {
     let ignored = plan.criteria.baseline.as_ref().map_or(&[][..], |baseline| &baseline.ignore);
     let name = text::cut(&earlier.run.name, text::MESSAGE);
-    for kind in Difference::ALL.into_iter().filter(|kind| !ignored.contains(kind)) {
-        if let Some(difference) = find_difference(kind, &earlier.environment, environment) {
-            let difference = text::cut(&difference, text::MESSAGE);
-            return Err(format!(
-                "run {name} is not comparable, because {difference}; to allow this, add {kind:?} to criteria.baseline.ignore"
-            ));
-        }
+    let relevant = Difference::ALL.into_iter().filter(|kind| !ignored.contains(kind));
+    let (kinds, differences): (Vec<_>, Vec<_>) =
+        relevant.filter_map(|kind| Some((kind, find_difference(kind, &earlier.environment, environment)?))).unzip();
+    if let Some(difference) = differences.first().map(|it| text::cut(it, text::MESSAGE)) {
+        return Err(format!(
+            "run {name} is not comparable, because {difference}; to allow this, add {kinds:?} to criteria.baseline.ignore"
+        ));
     }
     let compared = plan.criteria.checks.iter().filter(|check| check.statistic == Statistic::Change);
     for metric in compared.map(|check| &check.metric.name).collect::<BTreeSet<_>>() {

@@ -6,6 +6,7 @@ use crate::totals;
 use soak_analysis::{Samples, Series, Sketch};
 use soak_api::{
     criteria::Statistic,
+    names::reason,
     status::{ChecksState, Outcome, OutputValue, SectionStatus},
 };
 use soak_plan::{
@@ -16,7 +17,8 @@ use soak_plan::{
 /// Samples of a check.
 pub(super) struct CheckSamples {
     pub(super) values: Samples,
-    /// Divisors of a ratio. For a monitor, its evaluations: 1 if an alert condition was true, otherwise 0.
+    /// Divisors of a ratio. Otherwise, 1 for each problem: an unusable output, or an evaluation of a monitor in which an alert condition
+    /// was true. Other evaluations add 0.
     pub(super) basis: Samples,
 }
 
@@ -33,10 +35,17 @@ impl CheckSamples {
 
     /// Adds the values that a cycle has measured.
     pub(super) fn add_cycle(&mut self, check: &CheckPlan, cycle: &SectionStatus) {
+        // The values of an unaffected system would hide those under the fault.
+        if cycle.failure.as_ref().is_some_and(|failure| failure.reason == reason::NO_EFFECT) {
+            return;
+        }
         let at = cycle.started_at.timestamp_millis();
-        let values = read(&check.metric.source, check.statistic, cycle);
-        let Some(per) = &check.per else { return self.values.record(at, &values) };
-        let divisors = read(&per.source, check.statistic, cycle);
+        let (values, per) = match (read(&check.metric.source, check.statistic, cycle), &check.per) {
+            (Some(values), None) => return self.values.record(at, &values),
+            (None, None) => return self.basis.record(at, &Sketch::of(1.0)),
+            (values, Some(per)) => (values.unwrap_or_default(), per),
+        };
+        let divisors = read(&per.source, check.statistic, cycle).unwrap_or_default();
         // A cycle with only one of the two values would distort the ratio.
         if !values.is_empty() && !divisors.is_empty() {
             self.values.record(at, &Sketch::of(values.sum()));
@@ -57,7 +66,7 @@ impl CheckSamples {
         let (start, from) = (period.0.timestamp_millis(), period.1.timestamp_millis());
         let merge = |samples: &mut Samples, new: &Series| {
             // A time interval that starts before the first cycle can have samples of the setup, when the system may not run yet.
-            let first_end = start.saturating_add_unsigned(new.width());
+            let first_end = start.saturating_add_unsigned(observation.interval_milliseconds);
             samples.series.merge_range(new, from.max(first_end - 1), until);
         };
         merge(&mut self.basis, &observation.failures);
@@ -72,8 +81,8 @@ impl CheckSamples {
     }
 }
 
-/// Returns the values of a metric in a cycle.
-fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> Sketch {
+/// Returns the values of a metric in a cycle, or `None` if an output is unusable.
+fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> Option<Sketch> {
     let value = match source {
         MetricSource::Outcomes => cycle.outcome.filter(|outcome| *outcome != Outcome::Inconclusive).map(|_| {
             f64::from(cycle.failure.as_ref().is_some_and(|it| it.transient || statistic == Statistic::FailureRate))
@@ -86,24 +95,38 @@ fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> S
             let outputs =
                 steps.filter(|it| it.name == *step && it.state.has_run()).filter_map(|it| it.outputs.get(name));
             let mut all = Sketch::default();
-            outputs.filter_map(read_output).for_each(|values| all.merge(&values));
-            return all;
+            for output in outputs {
+                all.merge(&read_output(output, statistic)?);
+            }
+            return Some(all);
         }
         MetricSource::Monitor(_) | MetricSource::Usage { .. } => None,
     };
-    value.map(Sketch::of).unwrap_or_default()
+    Some(value.map(Sketch::of).unwrap_or_default())
 }
 
 /// Returns the values of an output: a number, a boolean, or a histogram such as `0.1:950,0.5:48,2:2`.
-fn read_output(output: &OutputValue) -> Option<Sketch> {
+fn read_output(output: &OutputValue, statistic: Statistic) -> Option<Sketch> {
     match output {
         OutputValue::Bool(value) => Some(Sketch::of(f64::from(*value))),
-        OutputValue::Text(histogram) => histogram.split(',').try_fold(Sketch::default(), |mut all, bucket| {
-            let (value, count) = bucket.split_once(':').unwrap_or((bucket, "1"));
-            // The last bucket of a histogram can be `+Inf`. Its values must count, because they are the worst ones.
-            let value = value.trim().parse::<f64>().ok()?.clamp(f32::MIN.into(), f32::MAX.into());
-            all.record_many(value, count.trim().parse().ok()?).then_some(all)
-        }),
+        OutputValue::Text(histogram) => read_histogram(histogram, statistic),
         number => number.as_number().map(Sketch::of),
     }
+}
+
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the conversion saturates")]
+fn read_histogram(histogram: &str, statistic: Statistic) -> Option<Sketch> {
+    let mut all = Sketch::default();
+    for bucket in histogram.trim().split_terminator(',') {
+        let (value, count) = bucket.split_once(':').unwrap_or((bucket, "1"));
+        let (mut value, count): (f64, f64) = (value.trim().parse().ok()?, count.trim().parse().ok()?);
+        // The last bucket can be `+Inf`. Its values have a rank, but no mean.
+        if statistic.quantile().is_some() || statistic == Statistic::Max {
+            value = value.clamp(f32::MIN.into(), f32::MAX.into());
+        }
+        if count != 0.0 && !(count > 0.0 && all.record_many(value, count.round() as u32)) {
+            return None;
+        }
+    }
+    Some(all)
 }

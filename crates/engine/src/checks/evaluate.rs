@@ -10,7 +10,7 @@ use soak_api::{
 };
 use soak_plan::{
     Plan,
-    monitor::MonitorPlan,
+    monitor::{MAX_PODS, MonitorPlan},
     plan::{AcceptedPlan, CheckPlan, MetricSource},
 };
 
@@ -87,7 +87,7 @@ impl Evaluation<'_> {
         };
         let finite = |number: f64| number.is_finite().then_some(number);
         let part = |select: fn(&Measurement) -> f64| measured.as_ref().and_then(|(it, _)| finite(select(it)));
-        let is_baseline = *statistic == Statistic::Change && count >= *min_samples;
+        let is_baseline = *statistic == Statistic::Change && count >= *min_samples && self.describe_gaps().is_none();
         let evidence = Evidence {
             metric: metric.name.clone(),
             statistic: Some(*statistic),
@@ -159,9 +159,17 @@ impl Evaluation<'_> {
         }
     }
 
-    /// Returns the end of a message if the monitor has observed too little of the run for a success.
+    /// Returns the end of a message if too many samples are missing for a success.
     fn describe_gaps(&self) -> Option<String> {
-        let (monitor, (start, end)) = self.monitor.zip(self.state.period)?;
+        let Some((monitor, (start, end))) = self.monitor.zip(self.state.period) else {
+            let unusable = Some(self.samples.basis.count()).filter(|count| *count > 0 && self.check.per.is_none())?;
+            return Some(format!("; in {unusable} of the cycles, the output was not a finite number or a histogram"));
+        };
+        if matches!(self.check.metric.source, MetricSource::Usage { .. })
+            && monitor::samples(monitor, self.status, &self.context.observations.monitors).1.pods().len() >= MAX_PODS
+        {
+            return Some(format!("; pods may be missing, because the monitor keeps the resources of only {MAX_PODS}"));
+        }
         let expected = u64::try_from((end - start).num_milliseconds()).ok()? / monitor::bucket_width(monitor).max(1);
         let evaluations = self.samples.basis.count();
         if evaluations < expected / 2 {

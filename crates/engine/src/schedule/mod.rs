@@ -36,6 +36,8 @@ pub struct RunObservation {
     pub finished_at: Option<DateTime<Utc>>,
     /// Scheduled time for which the run was created. `None` if a user triggered it.
     pub scheduled_at: Option<DateTime<Utc>>,
+    /// Whether the run has ended with the reason `NoBaseline`, so that later runs are compared with it.
+    pub is_first_baseline: bool,
     pub aborting: bool,
     pub deleting: bool,
 }

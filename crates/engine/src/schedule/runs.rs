@@ -73,14 +73,16 @@ impl ScheduleMachine<'_> {
         self.emit_event(type_, event::RUN_ENDED, format!("Run {} finished: {}", run.name, run.phase.as_str()));
     }
 
-    /// Requests the deletion of the oldest finished runs. Successful and other runs have separate limits.
+    /// Requests the deletion of the oldest finished runs. Successful and other runs have separate limits. Failed runs must not
+    /// displace the first baseline, because their regression would become the next one.
     pub(super) fn delete_old_runs(&mut self) {
         let spec = &self.schedule.spec;
         for (succeeded, limit) in [(true, spec.successful_runs_history_limit), (false, spec.failed_runs_history_limit)]
         {
             let finished = self.observation.runs.iter().filter(|run| run.phase.is_final() && !run.deleting);
-            let mut matching: Vec<&RunObservation> =
-                finished.filter(|run| (run.phase == RunPhase::Succeeded) == succeeded).collect();
+            let mut matching: Vec<&RunObservation> = finished
+                .filter(|run| (run.phase == RunPhase::Succeeded || run.is_first_baseline) == succeeded)
+                .collect();
             matching.sort_by_key(|run| std::cmp::Reverse(sort_key(run)));
             for run in matching.into_iter().skip(usize::try_from(limit).unwrap_or(usize::MAX)) {
                 self.effects.push(ScheduleEffect::Delete { name: run.name.clone(), uid: run.uid.clone() });

@@ -89,9 +89,12 @@ fn confidence_requires_whole_interval_within_thresholds() {
 #[test]
 fn percentile_comes_from_merged_histograms() {
     // The mean of the percentiles of these cycles is below 1.
-    for (slow, phase) in
-        [("0.1:990,5:10", RunPhase::Succeeded), ("0.1:800,5:200", RunPhase::Failed), ("+Inf:200", RunPhase::Failed)]
-    {
+    for (slow, phase) in [
+        ("0.1:990,5:10", RunPhase::Succeeded),
+        ("0.1:800,5:200", RunPhase::Failed),
+        ("+Inf:2e2,", RunPhase::Failed),
+        ("n/a", RunPhase::Inconclusive),
+    ] {
         let world = World::new(spec(10, check(json!({"statistic": "P99", "max": 1}))));
         let status =
             execute_with(world, |cycle, _| returning(json!({"x": if cycle == 3 { slow } else { "0.1:1000,5:0" }})));
@@ -200,7 +203,9 @@ fn leak_of_one_pod_fails_run() {
     };
     let leak = json!({"metric": "monitors.m.memory", "statistic": "GrowthPerHour", "max": "1Mi"});
     let pods = |at| Some(vec![pod("a", 1_000_000 - 1_000 * at), pod("b", 1_000_000 + 1_000 * at)]);
-    expect(&monitored(json!({"podUsage": {}}), leak, pods), RunPhase::Failed, "in pod b is 3.4");
+    expect(&monitored(json!({"podUsage": {}}), leak.clone(), pods), RunPhase::Failed, "in pod b is 3.4");
+    let many = |_| Some((0..20).map(|number| pod(&number.to_string(), 1_000)).collect());
+    expect(&monitored(json!({"podUsage": {}}), leak, many), RunPhase::Inconclusive, "pods may be missing");
 }
 
 #[test]

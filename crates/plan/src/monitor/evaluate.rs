@@ -171,6 +171,8 @@ pub struct MonitorObservation {
     pub failures: Series,
     /// Distributions of the samples, each with the time of its latest sample. Empty unless a check reads the monitor.
     pub sketches: Vec<(i64, Sketch)>,
+    /// Time between two samples.
+    pub interval_milliseconds: u64,
     is_checked: bool,
     /// Whether there was no evaluation yet.
     is_new: bool,
@@ -188,6 +190,7 @@ impl MonitorObservation {
             failed_conditions: None,
             failures: series.clone(),
             sketches: Vec::new(),
+            interval_milliseconds: width,
             is_checked: plan.is_checked,
             series,
             pods: PodSeries::new(MAX_POD_BUCKETS, width),

@@ -180,6 +180,18 @@ fn changed_schedule_ignores_earlier_times() {
 }
 
 #[test]
+fn failed_runs_do_not_displace_first_baseline() {
+    let mut world = World::new(&json!({"failedRunsHistoryLimit": 1, "schedule": "0 * * * *"}));
+    for (hour, phase) in [(13, RunPhase::Inconclusive), (14, RunPhase::Failed), (15, RunPhase::Failed)] {
+        let name = format!("nightly-20261125{hour}00");
+        world.advance_to(&format!("25T{hour}:00:00"));
+        world.run(&name).is_first_baseline = hour == 13;
+        world.finish_run(&name, phase);
+    }
+    assert_eq!(world.deleted_runs, ["nightly-202611251400"]);
+}
+
+#[test]
 fn history_limits_apply_per_outcome() {
     use RunPhase::{Aborted, Failed, Inconclusive, Succeeded};
     let mut world =

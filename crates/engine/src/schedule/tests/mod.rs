@@ -113,6 +113,7 @@ impl World {
             created_at: self.now,
             finished_at: None,
             scheduled_at,
+            is_first_baseline: false,
             aborting: false,
             deleting: false,
         });
