@@ -28,6 +28,9 @@ const MAX_OUTPUT_BYTES: usize = 4_096;
 const MAX_SECTION_OUTPUT_BYTES: usize = 128 * 1_024;
 /// Time that an attempt has to stop. After it, the step fails.
 const STOP_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
+/// Time by which the end of a container and a time of the operator must differ to have a certain order. The kubelet reports whole seconds,
+/// and its clock can differ by two seconds.
+const NODE_CLOCK_TOLERANCE: TimeDelta = TimeDelta::seconds(3);
 
 /// Minimum and maximum delay before a step whose object was rejected starts again.
 pub(super) const REJECTION_DELAY: (TimeDelta, TimeDelta) = (TimeDelta::seconds(1), TimeDelta::minutes(1));
@@ -341,9 +344,9 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
         (Action::Pod(_), Some(running)) => (plan.timeout, running, "had not finished"),
         (_, _) => (plan.timeout, started, "had not finished"),
     };
-    // The kubelet truncates the start time of a container to whole seconds.
-    let is_truncated = matches!(plan.action, Action::Pod(_)) && step.running_at.is_some() && !awaits_readiness;
-    if !context.has_reached(from + limit.as_chrono() + TimeDelta::seconds(i64::from(is_truncated))) {
+    let has_node_clock = matches!(plan.action, Action::Pod(_)) && step.running_at.is_some() && !awaits_readiness;
+    let tolerance = if has_node_clock { NODE_CLOCK_TOLERANCE } else { TimeDelta::zero() };
+    if !context.has_reached(from + limit.as_chrono() + tolerance) {
         return;
     }
     let cluster = step.cluster.as_deref().unwrap_or_default();
@@ -441,8 +444,11 @@ fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResu
     let unusable = store_outputs(step, outputs, context).err();
     if is_stopping_after_failure(step) {
         // The operator can receive the result late, for example because the cluster was unreachable.
-        let has_finished_in_time = failure.is_none()
-            && running_at.zip(finished_at).is_some_and(|(from, to)| !exceeds_timeout(input.plan, to - from));
+        let has_finished_in_time = running_at.zip(finished_at).is_some_and(|(from, to)| {
+            // The deadline that stops a pod turns its result into a timeout, even if the container has already exited.
+            let has_exited = exit_code == Some(0) && precedes_stop(step, from, to);
+            (failure.is_none() || has_exited) && !exceeds_timeout(input.plan, to - from)
+        });
         if !has_finished_in_time {
             return retry_or_fail(input, step, context);
         }
@@ -470,7 +476,13 @@ fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResu
     }
 }
 
-/// Returns the failure of a pod that ran longer than its timeout, because the operator was down and could not stop it.
+/// Returns whether a container that ran between these times of its node had terminated before the operator stopped the step.
+fn precedes_stop(step: &StepStatus, from: DateTime<Utc>, to: DateTime<Utc>) -> bool {
+    let is_clock_behind = step.started_at.is_some_and(|started| from + NODE_CLOCK_TOLERANCE <= started);
+    !is_clock_behind && step.stop_requested_at.is_some_and(|stopped| to + NODE_CLOCK_TOLERANCE <= stopped)
+}
+
+/// Returns the failure of a pod that ran longer than its timeout, but ended before the operator stopped it.
 fn check_overrun(plan: &StepPlan, duration: TimeDelta) -> Option<Failure> {
     let is_late = matches!(plan.action, Action::Pod(_)) && exceeds_timeout(plan, duration);
     is_late.then(|| Failure {

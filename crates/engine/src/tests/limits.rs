@@ -21,10 +21,10 @@ fn omitted_timeouts_have_documented_defaults() {
 fn pod_is_stopped_when_it_has_run_for_its_timeout() {
     let spec = spec_with_pod("hang", json!({"timeout": "1m"}));
     for (behavior, seconds, reason) in [
-        (Behavior::Runs, 1 + 61 + 1, "Timeout: work: step hang: had not finished after 1m"),
+        (Behavior::Runs, 1 + 63 + 1, "Timeout: work: step hang: had not finished after 1m"),
         // The timeout also fails a pod that exits with zero when it is stopped.
-        (Behavior::ReturnsOutput(0), 1 + 61 + 1, "Timeout: "),
-        (Behavior::IgnoresStop, 1 + 61 + 300, "StopTimeout: "),
+        (Behavior::ReturnsOutput(0), 1 + 63 + 1, "Timeout: "),
+        (Behavior::IgnoresStop, 1 + 63 + 300, "StopTimeout: "),
     ] {
         let mut world = World::new(spec.clone()).behavior("hang", &[behavior]);
         let start = world.now;
@@ -139,6 +139,33 @@ fn pod_that_finished_in_time_succeeds_although_its_result_arrives_late() {
         world.step_observations.insert(key, StepObservation::Finished(end));
         world.run_for(DAY);
         assert_eq!(world.status().phase, phase, "{seconds} s: {:?}", world.status().recent_cycles);
+    }
+}
+
+/// The kubelet reports the end of a container late, and then blames the deadline with which the operator has stopped the pod.
+#[test]
+fn pod_that_exited_just_before_its_timeout_succeeds() {
+    use RunPhase::{Failed, Succeeded};
+    // In the other cases, the container exits with zero because it is stopped.
+    for (skew, seconds, phase) in [(0, 60, Succeeded), (0, 63, Failed), (-2, 61, Failed), (-600, 53, Failed)] {
+        let mut world = World::new(spec_with_pod("slow", json!({"timeout": "1m"})));
+        world.settle();
+        let key = world.live_step();
+        world.now += TimeDelta::seconds(10);
+        let running = world.now + TimeDelta::seconds(skew);
+        let outdated = StepObservation::Running { since: Some(running), message: String::new() };
+        world.step_observations.insert(key.clone(), outdated);
+        world.settle();
+        world.advance_seconds(seconds.max(63 + skew));
+        assert_eq!(world.step("slow").state, StepState::Stopping);
+        let end = StepResult {
+            exit_code: Some(0),
+            running_at: Some(running),
+            finished_at: Some(running + TimeDelta::seconds(seconds)),
+            ..StepResult::failed("Timeout", "deadline")
+        };
+        world.finish_step(key, end);
+        assert_eq!(world.run_for(DAY).phase, phase, "{seconds} s with a skew of {skew} s");
     }
 }
 
