@@ -565,3 +565,29 @@ async fn sidecar_is_removed_after_other_client_changed_containers() {
     assert_eq!(images, ["c:2"]);
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn fault_in_renamed_container_is_reported_as_left_behind() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    let deployment = |name: &str, image: &str| {
+        json!({
+            "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "app"},
+            "spec": {"replicas": 0, "selector": {"matchLabels": {"app": "app"}},
+                "template": {"metadata": {"labels": {"app": "app"}}, "spec": {"containers": [{"name": name, "image": image}]}}},
+        })
+    };
+    namespace.apply(deployment("old", "good")).await;
+    let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "app"});
+    let patch = json!({"patch": {"spec": deployment("old", "bad")["spec"]}});
+    inject(&namespace, "image", json!({"target": target, "patch": patch, "duration": "1h"})).await;
+    wait_until(&namespace, "image", InjectionPhase::Injected).await;
+    let deployments: Api<k8s_openapi::api::apps::v1::Deployment> =
+        Api::namespaced(namespace.client.clone(), &namespace.name);
+    deployments.patch("app", &PatchParams::default(), &Patch::Merge(deployment("new", "bad"))).await.unwrap();
+    let abort = Patch::Merge(json!({"spec": {"abort": true}}));
+    injections(&namespace).patch("image", &PatchParams::default(), &abort).await.unwrap();
+    let status = wait_until(&namespace, "image", InjectionPhase::Failed).await.status.unwrap();
+    assert!(status.reason == "LeftBehind" && status.message.contains("/name=old/image"), "{status:#?}");
+    namespace.delete().await;
+}

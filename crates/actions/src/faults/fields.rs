@@ -21,8 +21,8 @@ use soak_plan::{
     injection::{
         EntryObservation,
         fields::{
-            FieldState, field_state, guard_operations, inject_operations, is_overwritten, is_removed, patched_fields,
-            revert_operations,
+            FieldState, field_state, guard_operations, inject_operations, is_overwritten, is_removed, is_renamed,
+            patched_fields, revert_operations,
         },
     },
 };
@@ -187,6 +187,10 @@ pub(super) async fn inject(
     EntryObservation::Retrying { message: format!("{} changes too often", entry.target.title()) }
 }
 
+fn find_renamed<'a>(fields: &'a [FieldChange], object: &Value) -> Option<&'a FieldChange> {
+    run_blocking(|| fields.iter().find(|field| is_renamed(field, object)))
+}
+
 /// Returns how the fault ended, or `None` while the object contains any part of it.
 pub(super) async fn check(
     ctx: &FaultContext<'_>,
@@ -195,7 +199,9 @@ pub(super) async fn check(
 ) -> Option<EntryObservation> {
     match look_up_target(ctx, entry).await.ok()? {
         TargetLookup::Missing(message) => Some(EntryObservation::Ended { by_client: false, message }),
-        TargetLookup::Object(_, object) if revert_operations(fields, &object).is_empty() => {
+        TargetLookup::Object(_, object)
+            if revert_operations(fields, &object).is_empty() && find_renamed(fields, &object).is_none() =>
+        {
             let title = entry.target.title();
             let message = match fields.iter().find(|field| is_overwritten(field, &object)) {
                 Some(field) => format!("another client changed {} of {title}", field.path),
@@ -234,6 +240,11 @@ pub(super) async fn revert(
                 && attempt + 1 < MAX_ATTEMPTS
             {
                 continue;
+            }
+            if let Some(FieldChange { path, .. }) = find_renamed(fields, &object) {
+                let message =
+                    format!("another client renamed a list item of {path}; restore its previous value yourself");
+                return EntryObservation::Irreversible { message };
             }
             let had_ended = !has_patched && entry.state == EntryState::Injected;
             if had_ended && let Some(field) = fields.iter().find(|field| is_removed(field, &object)) {
@@ -340,8 +351,7 @@ mod tests {
         };
         let [api_version, kind, namespace, name, uid] = ["v1", "ConfigMap", namespace, "x", "u"].map(str::to_owned);
         let target = ObjectRef { api_version, kind, namespace, name, uid };
-        let fields =
-            vec![FieldChange { path: "/data/mode".into(), before: Some(json!("good")), after: Some(json!("bad")) }];
+        let fields = vec![FieldChange::new("/data/mode".into(), Some(json!("good")), Some(json!("bad")))];
         let entry = JournalEntry { target, state, ..JournalEntry::default() };
         if reverts { revert(&ctx, &entry, "", &fields).await } else { inject(&ctx, &entry, "", &fields).await }
     }

@@ -125,6 +125,16 @@ pub struct FieldChange {
     /// Value during the fault. Unset if the fault removes the field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Value>,
+    /// Number of other list items in which this field had the value of the fault before the injection. Unset for zero.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub similar_items: Option<std::num::NonZeroUsize>,
+}
+
+impl FieldChange {
+    /// Creates the change of a field from its values before and during the fault.
+    pub const fn new(path: String, before: Option<Value>, after: Option<Value>) -> Self {
+        Self { path, before, after, similar_items: None }
+    }
 }
 
 /// Object that a fault creates. A label with the UID of the injection identifies it.

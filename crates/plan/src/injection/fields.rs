@@ -3,7 +3,7 @@
 //! A path is a JSON pointer (RFC 6901) in which the name of a list item can replace its index, as in
 //! `/spec/template/spec/containers/name=app/image`. Indexes can change before the fault is reverted.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, num::NonZeroUsize};
 
 use serde_json::{Value, json};
 
@@ -56,9 +56,7 @@ fn split_removed_map(change: FieldChange, touched: &[String]) -> Vec<FieldChange
         (Some(Value::Object(entries)), None) if !entries.is_empty() && !is_removed_as_whole() => entries
             .iter()
             .map(|(name, value)| (format!("{}/{}", change.path, escape(name)), value))
-            .flat_map(|(path, value)| {
-                split_removed_map(FieldChange { path, before: Some(value.clone()), after: None }, touched)
-            })
+            .flat_map(|(path, value)| split_removed_map(FieldChange::new(path, Some(value.clone()), None), touched))
             .collect(),
         _ => vec![change],
     }
@@ -113,6 +111,10 @@ fn count_fields(value: &Value, path_bytes: usize) -> (usize, usize) {
 /// Returns the fields for the journal of a fault: those that it changes, and those that it only claims.
 pub fn journal_fields(before: &Value, after: &Value, touched: &[String]) -> Vec<FieldChange> {
     let mut fields = differences(before, after, touched);
+    // Each field takes a search of its list. Without the number, a similar item counts as a renamed one.
+    for field in fields.iter_mut().take(MAX_PATCHED_FIELDS) {
+        field.similar_items = NonZeroUsize::new(count_items_with_fault(field, before));
+    }
     fields.extend(unchanged_fields(before, after, touched));
     fields
 }
@@ -130,7 +132,7 @@ fn compare(before: &Value, after: &Value, path: String, found: &mut Vec<FieldCha
                 let path = format!("{path}/{}", escape(name));
                 match new.get(name) {
                     Some(new) => compare(old, new, path, found),
-                    None => found.push(FieldChange { path, before: Some(old.clone()), after: None }),
+                    None => found.push(FieldChange::new(path, Some(old.clone()), None)),
                 }
             }
             for (name, new) in new.iter().filter(|(name, _)| !old.contains_key(*name)) {
@@ -144,7 +146,7 @@ fn compare(before: &Value, after: &Value, path: String, found: &mut Vec<FieldCha
             }
         }
         (before, after) => {
-            found.push(FieldChange { path, before: Some(before.clone()), after: Some(after.clone()) });
+            found.push(FieldChange::new(path, Some(before.clone()), Some(after.clone())));
         }
     }
 }
@@ -157,7 +159,7 @@ fn collect_added(value: &Value, path: String, found: &mut Vec<FieldChange>) {
                 collect_added(field, format!("{path}/{}", escape(name)), found);
             }
         }
-        value => found.push(FieldChange { path, before: None, after: Some(value.clone()) }),
+        value => found.push(FieldChange::new(path, None, Some(value.clone()))),
     }
 }
 
@@ -232,7 +234,7 @@ pub fn inject_operations(changes: &[FieldChange], object: &Value) -> Vec<Value> 
 pub fn revert_operations(changes: &[FieldChange], object: &Value) -> Vec<Value> {
     let reverted: Vec<(&str, Option<Value>)> = changes
         .iter()
-        .filter_map(|FieldChange { path, before, after }| {
+        .filter_map(|FieldChange { path, before, after, .. }| {
             let now = value_at(path, object);
             let value = revert_value(before.as_ref(), after.as_ref(), now, &mut false);
             (value.as_ref() != now).then_some((path.as_str(), value))
@@ -242,7 +244,7 @@ pub fn revert_operations(changes: &[FieldChange], object: &Value) -> Vec<Value> 
 }
 
 /// Returns whether another client has replaced a value of the fault, so that [`revert_operations`] keeps it.
-pub fn is_overwritten(FieldChange { path, before, after }: &FieldChange, object: &Value) -> bool {
+pub fn is_overwritten(FieldChange { path, before, after, .. }: &FieldChange, object: &Value) -> bool {
     // The client may have removed the list item with the field.
     let mut overwritten = before != after && resolve_path(path, object).is_none();
     revert_value(before.as_ref(), after.as_ref(), value_at(path, object), &mut overwritten);
@@ -253,6 +255,62 @@ pub fn is_overwritten(FieldChange { path, before, after }: &FieldChange, object:
 /// field, and can create it again with the value of the fault.
 pub fn is_removed(change: &FieldChange, object: &Value) -> bool {
     !is_unchanged(change) && change.after.is_some() && value_at(&change.path, object).is_none()
+}
+
+/// Returns whether another client has renamed a list item with the fault, so that the fault remains after [`revert_operations`].
+///
+/// The client could also have replaced the item by another one with the same value. The operator must not change such an item (S7).
+pub fn is_renamed(change: &FieldChange, object: &Value) -> bool {
+    if resolve_path(&change.path, object).is_none() {
+        return count_items_with_fault(change, object) > change.similar_items.map_or(0, NonZeroUsize::get);
+    }
+    let values = [change.before.as_ref(), change.after.as_ref(), value_at(&change.path, object)];
+    let [before, after, now] = values.map(|value| value.unwrap_or(&Value::Null));
+    has_renamed_item(before, after, now)
+}
+
+/// Returns the number of fields with the value of the fault whose paths differ from that of `change` only in the names of items.
+fn count_items_with_fault(change: &FieldChange, object: &Value) -> usize {
+    let mut values = vec![Some(object)];
+    for segment in segments(&change.path) {
+        values = if segment.starts_with("name=") {
+            values.into_iter().filter_map(|list| list?.as_array()).flatten().map(Some).collect()
+        } else {
+            let name = unescape(segment);
+            values.into_iter().map(|parent| parent?.get(&name)).collect()
+        };
+    }
+    values.into_iter().filter(|now| has_fault(change.before.as_ref(), change.after.as_ref(), *now)).count()
+}
+
+/// Returns whether a value that the fault has changed as a whole contains a list item with the fault and a new name.
+fn has_renamed_item(before: &Value, after: &Value, now: &Value) -> bool {
+    fn items(list: &Value) -> impl Iterator<Item = &Value> {
+        list.as_array().into_iter().flatten().filter(|item| item["name"].is_string())
+    }
+    fn find<'a>(list: &'a Value, item: &Value) -> Option<&'a Value> {
+        items(list).find(|other| other["name"] == item["name"])
+    }
+    if let Value::Object(fields) = after {
+        return fields.iter().any(|(name, after)| has_renamed_item(&before[name], after, &now[name]));
+    }
+    let unknown: Vec<_> = items(now).filter(|item| find(before, item).or(find(after, item)).is_none()).collect();
+    let removed: Vec<_> = items(before).filter(|item| find(after, item).is_none()).collect();
+    items(after).any(|new| match (find(before, new), find(now, new)) {
+        (old, Some(item)) => has_renamed_item(old.unwrap_or(&Value::Null), new, item),
+        (Some(old), None) => unknown.iter().any(|item| has_fault(Some(old), Some(new), Some(item))),
+        (None, None) => {
+            let fields = || new.as_object().into_iter().flatten().filter(|(name, _)| *name != "name");
+            let has_content = |item: &Value| fields().all(|(name, value)| includes(&item[name], value));
+            // If the name was the whole fault, a new name ends it.
+            let is_name_only = fields().next().is_none() || removed.iter().copied().any(has_content);
+            !is_name_only && unknown.iter().copied().any(has_content)
+        }
+    })
+}
+
+fn has_fault(before: Option<&Value>, after: Option<&Value>, now: Option<&Value>) -> bool {
+    revert_value(before, after, now, &mut false).as_ref() != now
 }
 
 /// Returns the value of a field after the fault is reverted. This is a three-way merge: the difference from `after` to `before` is applied

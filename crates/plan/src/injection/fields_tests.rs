@@ -32,11 +32,11 @@ fn differences_contain_only_patched_fields() {
     let changes = differences(&deployment(), &after, &merge_patch_paths(&patch));
     assert_eq!(
         changes,
-        [FieldChange {
-            path: "/spec/template/spec/containers/name=app/image".into(),
-            before: Some(json!("app:1")),
-            after: Some(json!("app:2")),
-        }]
+        [FieldChange::new(
+            "/spec/template/spec/containers/name=app/image".into(),
+            Some(json!("app:1")),
+            Some(json!("app:2"))
+        )]
     );
     let operations = json!([{"op": "replace", "path": "/spec/template/spec/containers/0/image", "value": "app:2"}]);
     assert_eq!(differences(&deployment(), &after, &json_patch_paths(&operations)), changes);
@@ -51,11 +51,11 @@ fn differences_contain_only_patched_fields() {
 
 #[test]
 fn field_of_named_item_is_found_in_longer_list() {
-    let change = FieldChange {
-        path: "/spec/template/spec/containers/name=side/image".into(),
-        before: Some(json!("side:1")),
-        after: Some(json!("none")),
-    };
+    let change = FieldChange::new(
+        "/spec/template/spec/containers/name=side/image".into(),
+        Some(json!("side:1")),
+        Some(json!("none")),
+    );
     let mut now = deployment();
     let containers = now["spec"]["template"]["spec"]["containers"].as_array_mut().unwrap();
     containers[1]["image"] = json!("none");
@@ -205,7 +205,7 @@ fn field_of_list_that_other_client_removed_is_not_created() {
 fn field_counts_as_removed_only_if_fault_had_set_it() {
     let change = |before: Value, after: Value| {
         let value = |value: Value| Some(value).filter(|value| !value.is_null());
-        FieldChange { path: "/data/mode".into(), before: value(before), after: value(after) }
+        FieldChange::new("/data/mode".into(), value(before), value(after))
     };
     let changed = change(json!("good"), json!("bad"));
     assert!(is_removed(&changed, &json!({"data": {}})) && is_removed(&changed, &json!({})));
@@ -346,5 +346,37 @@ fn removed_item_returns_next_to_its_former_neighbors() {
         assert_eq!(reverted, items(expected), "{now}");
         let reverted = revert_keyed_items("name", &named(before), &named(after), &named(now), &mut overwritten);
         assert_eq!(reverted, named(expected), "{now}");
+    }
+}
+
+#[test]
+fn fault_in_renamed_item_is_found() {
+    let object = |text: &str| {
+        let item = |(name, value)| json!({"name": name, "value": value});
+        let env: Vec<_> = text.split(' ').filter_map(|it| it.split_once('=')).map(item).collect();
+        json!({"containers": [{"name": "app", "env": env}]})
+    };
+    for (before, after, now, remains) in [
+        ("a=good", "a=bad", "x=bad", true),
+        ("a=good", "a=bad", "x=theirs", false),
+        ("a=good", "a=bad", "a=good x=bad", false),
+        // Another item has always had the value.
+        ("a=good b=bad", "a=bad b=bad", "b=bad", false),
+        ("a=good b=bad", "a=bad b=bad", "b=bad x=bad", true),
+        // The fault adds an item.
+        ("a=good", "a=good b=bad", "a=good x=bad", true),
+        ("a=good", "a=good b=bad", "a=good x=theirs", false),
+        ("a=good", "a=bad b=new", "x=bad", true),
+        // The fault changes only the name.
+        ("a=good", "b=good", "x=good", false),
+    ] {
+        let changes = journal_fields(&object(before), &object(after), &all_paths());
+        let is_found = |object: &Value| changes.iter().any(|change| is_renamed(change, object));
+        assert_eq!(is_found(&object(now)), remains, "{before}, {after}, {now}");
+        for (env, remains) in [(before, false), (after, true)] {
+            let mut now = object(env);
+            now["containers"][0]["name"] = json!("web");
+            assert_eq!(is_found(&now), remains, "{before}, {after}, {now}");
+        }
     }
 }

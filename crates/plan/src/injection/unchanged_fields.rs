@@ -47,7 +47,7 @@ fn collect_unchanged(
     match (before, after) {
         (None, None) => found.extend(relative_paths.iter().map(|rest| {
             let path = rest.iter().fold(path.clone(), |path, segment| format!("{path}/{segment}"));
-            FieldChange { path, before: None, after: None }
+            FieldChange::new(path, None, None)
         })),
         (Some(old), Some(new)) if old == new && whole => found.push(unchanged_field(path, old)),
         (Some(Value::Object(old)), Some(Value::Object(new))) => {
@@ -79,7 +79,7 @@ fn collect_unchanged(
 }
 
 fn unchanged_field(path: String, value: &Value) -> FieldChange {
-    FieldChange { path, before: Some(value.clone()), after: Some(value.clone()) }
+    FieldChange::new(path, Some(value.clone()), Some(value.clone()))
 }
 
 #[cfg(test)]

@@ -307,8 +307,7 @@ impl World {
 
     fn find(&self) -> TargetSearch {
         let Some(uid) = self.uid else { return TargetSearch::NoMatch { message: "no match".into() } };
-        let fields =
-            vec![FieldChange { path: "/data/mode".into(), before: Some(json!(self.value)), after: Some(json!("bad")) }];
+        let fields = vec![FieldChange::new("/data/mode".into(), Some(json!(self.value)), Some(json!("bad")))];
         let target = ObjectRef {
             kind: "ConfigMap".into(),
             name: "settings".into(),
