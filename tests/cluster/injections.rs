@@ -591,3 +591,25 @@ async fn fault_in_renamed_container_is_reported_as_left_behind() {
     assert!(status.reason == "LeftBehind" && status.message.contains("/name=old/image"), "{status:#?}");
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn fault_ends_when_namespace_of_target_is_deleted() {
+    let (namespace, other) = (create_namespace().await, create_namespace().await);
+    let _operator = start_operator(&namespace);
+    create_map(&other, "settings").await;
+    let binding = json!({
+        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": {"name": "guest"},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "inject"},
+        "subjects": [{"kind": "ServiceAccount", "name": "soak", "namespace": namespace.name}],
+    });
+    other.apply(binding).await;
+    let mut fault = map_fault("settings", "1h");
+    fault["target"]["namespace"] = json!(other.name);
+    inject(&namespace, "patch", fault).await;
+    wait_until(&namespace, "patch", InjectionPhase::Injected).await;
+    // Kubernetes can delete the permissions before the target.
+    other.bind_role("guest", "inject", "soak").await;
+    other.delete().await;
+    wait_until(&namespace, "patch", InjectionPhase::Recovered).await;
+    namespace.delete().await;
+}

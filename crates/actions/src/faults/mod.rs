@@ -264,6 +264,12 @@ pub async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
 /// Returns how the fault of a journal entry ended, or `None` if it still exists or the answer is not certain.
 pub async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<EntryObservation> {
     let check = async {
+        // The permissions to read the target are deleted with its namespace.
+        let namespace = &entry.target.namespace;
+        if !namespace.is_empty() && ctx.cluster.is_namespace_terminating(namespace).await {
+            let message = format!("the target is deleted with namespace {namespace}");
+            return Some(EntryObservation::Ended { by_client: false, message });
+        }
         match &entry.revert {
             RevertAction::Nothing => None,
             RevertAction::Fields { fields, .. } => fields::check(ctx, entry, fields).await,
