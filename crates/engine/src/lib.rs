@@ -99,6 +99,8 @@ pub fn run_attempt(run: &SoakRun) -> u32 {
 
 /// Number of conditions of steps after which a decision ends. Each can take a second, and a decision that takes minutes is discarded.
 const MAX_CONDITIONS: usize = 32;
+/// Time that watches need to report the current state after an interruption. Until then, nothing times out.
+const CATCH_UP_TIME: TimeDelta = TimeDelta::seconds(10);
 
 /// Inputs and results of one decision. All state machines of a run share it.
 struct Context<'a> {
@@ -137,6 +139,11 @@ impl<'a> Context<'a> {
             self.wake(at);
         }
         reached
+    }
+
+    /// Returns the time until which observations can be older than an outage of the API server, unless it has passed.
+    fn outdated_until(&self) -> Option<DateTime<Utc>> {
+        self.observations.interrupted_at.map(|at| at + CATCH_UP_TIME).filter(|until| *until > self.now)
     }
 
     /// Counts conditions that are about to be evaluated. Returns false if the next decision must evaluate them.

@@ -291,14 +291,17 @@ pub(super) fn may_have_finished(
     phase.steps.iter().all(has_finished) || is_searching_steps(plan, phase, section, context)
 }
 
-/// Returns whether the operator has restarted and still searches for the result of a step.
+/// Returns whether the operator still searches for the result of a step after a restart or an outage of the API server.
 fn is_searching_steps(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &Context<'_>) -> bool {
     let Some(since) = context.observations.since else { return false };
     // The engine executes some steps itself, and needs no observation of them.
     let searched = plan.steps.iter().zip(&phase.steps).filter(|(step_plan, _)| !step_plan.action.is_internal());
     searched.map(|(_, step)| step).any(|step| {
         let observation = context.observations.steps.get(&attempt_key(plan, step, section));
-        step.started_at.is_some_and(|started| started < since) && observation == Some(&StepObservation::Searching)
+        let is_outdated = step.state == StepState::Active && context.outdated_until().is_some();
+        is_outdated
+            || step.started_at.is_some_and(|started| started < since)
+                && observation == Some(&StepObservation::Searching)
     })
 }
 

@@ -336,6 +336,9 @@ fn continue_stopping(step: &mut StepStatus, key: StepKey, context: &mut Context<
 
 /// Stops an attempt that has exceeded its timeout. `awaits_readiness` is whether the next step waits for a background step.
 fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness: bool, context: &mut Context<'_>) {
+    if let Some(until) = context.outdated_until() {
+        return context.wake(until);
+    }
     let plan = input.plan;
     let started = step.started_at.unwrap_or(context.now);
     let (limit, from, problem) = match (&plan.action, step.running_at) {

@@ -195,6 +195,8 @@ pub enum MutexObservation {
 pub struct Observations {
     /// Time at which this process began to observe the run.
     pub since: Option<DateTime<Utc>>,
+    /// Latest time at which the operator could not watch its cluster.
+    pub interrupted_at: Option<DateTime<Utc>>,
     /// Whether the spec was changed since the run attempt started. The plan is still that of the attempt, unless it is lost.
     pub spec_changed: bool,
     /// Steps that are running. A missing step counts as [`StepObservation::Unknown`].

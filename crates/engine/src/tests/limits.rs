@@ -74,6 +74,23 @@ fn pod_that_ended_in_time_while_operator_was_down_succeeds() {
     }
 }
 
+#[test]
+fn timeouts_wait_for_watches_after_outage_of_api_server() {
+    let mut spec = spec_with_pod("slow", json!({"timeout": "1m"}));
+    (spec["cycleTimeout"], spec["phases"][0]["timeout"]) = (json!("1m"), json!("1m"));
+    let mut world = World::new(spec).behavior("slow", &[Behavior::Runs]);
+    world.restarted_at = Some(world.now);
+    world.advance_seconds(2);
+    let (key, finished_at) = (world.live_step(), Some(world.now));
+    world.now += HOUR;
+    world.interrupted_at = Some(world.now);
+    world.advance_seconds(3);
+    assert_eq!(world.step("slow").state, StepState::Active);
+    assert_eq!(world.clone().run_for(TimeDelta::seconds(20)).phase, RunPhase::Failed, "the pod is still running");
+    world.finish_step(key, StepResult { finished_at, ..StepResult::succeeded() });
+    assert_eq!(world.run_for(DAY).phase, RunPhase::Succeeded);
+}
+
 /// A background `wait` fails if it is stopped, but its condition can have become true while the operator was down.
 #[test]
 fn background_step_is_observed_after_restart_before_it_is_stopped() {

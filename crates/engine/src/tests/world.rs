@@ -104,6 +104,8 @@ pub struct World {
     pub step_observations: BTreeMap<StepKey, StepObservation>,
     /// Time of the last restart of the operator.
     pub restarted_at: Option<DateTime<Utc>>,
+    /// End of the last outage of the API server.
+    pub interrupted_at: Option<DateTime<Utc>>,
     pub deleted: bool,
     /// Notifications that the receiver has accepted.
     pub notifications: Vec<Notification>,
@@ -157,6 +159,7 @@ impl World {
             phases: Vec::new(),
             step_observations: BTreeMap::new(),
             restarted_at: None,
+            interrupted_at: None,
             deleted: false,
             notifications: Vec::new(),
             receiver_available: true,
@@ -263,6 +266,7 @@ impl World {
         let arrived = |record: &RecordRef| self.records.contains(&(record.section, record.cycle, status.attempt));
         Observations {
             since: self.restarted_at,
+            interrupted_at: self.interrupted_at,
             spec_changed: self.started_with().is_some(),
             steps,
             uploads: UploadObservation {

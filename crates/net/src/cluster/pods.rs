@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use chrono::{DateTime, Utc};
 use kube::{Api, Client, runtime::watcher::Event};
 use tokio::task::AbortHandle;
 
@@ -16,6 +17,7 @@ use super::{
     watch_loop::{WatchSelector, watch_objects},
 };
 use crate::{
+    clock,
     fair::{self, NAMESPACE},
     log_limit::LogLimit,
     memory::CacheMemory,
@@ -58,6 +60,8 @@ struct PodIndex {
     next_expiry: Option<Instant>,
     /// Whether the API server is unreachable. A task waits until it is ready again.
     is_unreachable: bool,
+    /// Time at which the watch last failed to reach the API server.
+    interrupted_at: Option<Instant>,
     /// Number of times that the API server was ready again after an outage.
     recoveries: tokio::sync::watch::Sender<u64>,
 }
@@ -131,6 +135,11 @@ impl PodCache {
         lock(&self.index).synced
     }
 
+    /// Returns the time at which the watch last failed to reach the API server. During an outage, it fails every few seconds.
+    pub fn interrupted_at(&self) -> Option<DateTime<Utc>> {
+        lock(&self.index).interrupted_at.map(|at| clock::now() - at.elapsed())
+    }
+
     /// Returns a counter that changes each time the API server is ready again after an outage.
     pub fn subscribe_to_recoveries(&self) -> tokio::sync::watch::Receiver<u64> {
         lock(&self.index).recoveries.subscribe()
@@ -154,10 +163,11 @@ async fn watch(api: Api<WatchedPod>, wake: Wake, on_failure: OnWatchFailure, ind
     let selection = WatchSelector { labels: Some(label::RUN_UID.into()), streamed, ..WatchSelector::default() };
     let client = api.clone().into_client();
     watch_objects(api, selection, |event| {
-        if event.as_ref().is_err_and(|failure| failure.class == Class::Transient)
-            && !std::mem::replace(&mut lock(&index).is_unreachable, true)
-        {
-            fair::spawn(wait_for_recovery(client.clone(), Arc::downgrade(&index)));
+        if event.as_ref().is_err_and(|failure| failure.class == Class::Transient) {
+            lock(&index).interrupted_at = Some(Instant::now());
+            if !std::mem::replace(&mut lock(&index).is_unreachable, true) {
+                fair::spawn(wait_for_recovery(client.clone(), Arc::downgrade(&index)));
+            }
         }
         let changed = match event {
             Ok(event) => lock(&index).handle_event(event, Instant::now()),
