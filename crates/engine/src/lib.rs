@@ -34,7 +34,9 @@ mod tests;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use soak_api::{Condition, ConditionStatus, SoakRun, SoakRunStatus, condition, status::CheckpointError, text};
-use soak_plan::{Effect, ObjectEvent, ObjectEventType, Observations, Plan, PlanError, Validation};
+use soak_plan::{
+    Effect, ObjectEvent, ObjectEventType, Observations, Plan, PlanError, Validation, observations::CATCH_UP_TIME,
+};
 
 pub use checks::baseline;
 pub use verdict::{FinalStatus, Summary, final_status, summarize};
@@ -99,8 +101,6 @@ pub fn run_attempt(run: &SoakRun) -> u32 {
 
 /// Number of conditions of steps after which a decision ends. Each can take a second, and a decision that takes minutes is discarded.
 const MAX_CONDITIONS: usize = 32;
-/// Time that watches need to report the current state after an interruption. Until then, nothing times out.
-const CATCH_UP_TIME: TimeDelta = TimeDelta::seconds(10);
 
 /// Inputs and results of one decision. All state machines of a run share it.
 struct Context<'a> {

@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 
 use super::monitor::MonitorObservation;
 use soak_api::status::{BaselineData, Failure, OutputValue, RecordRef, SectionKind, is_same_cluster};
+
+/// Time that watches need to report the current state after an interruption. Until then, nothing times out.
+pub const CATCH_UP_TIME: TimeDelta = TimeDelta::seconds(10);
 
 /// Identifies a step attempt within a run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

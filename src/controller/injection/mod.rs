@@ -66,6 +66,7 @@ type CachedInjection = Cached<FailureInjection>;
 /// State that all reconciles of injections share.
 pub(super) struct InjectionContext {
     controller: Arc<ControllerContext>,
+    started_at: Instant,
     settings: faults::FaultSettings,
     caches: Caches<InjectionCache>,
     store: Store<CachedInjection>,
@@ -106,6 +107,7 @@ pub(super) async fn run(
     });
     let context = InjectionContext {
         controller: ctx,
+        started_at: Instant::now(),
         settings: settings.faults,
         caches: Caches::default(),
         store: store.clone(),
@@ -197,8 +199,13 @@ struct InjectionReconciler<'a> {
 
 impl InjectionReconciler<'_> {
     async fn reconcile(mut self) -> Result<Action, ReconcileError> {
-        let mut observations =
-            InjectionObservations { kill_switch: self.ctx.kill_switch.reason(), ..InjectionObservations::default() };
+        let outage = self.ctx.controller.clusters.operator_cluster().pods.interrupted_at();
+        let interrupted_at = outage.max(Some(clock::now() - self.ctx.started_at.elapsed()));
+        let mut observations = InjectionObservations {
+            interrupted_at,
+            kill_switch: self.ctx.kill_switch.reason(),
+            ..InjectionObservations::default()
+        };
         let seed = self.seed();
         let plan = self.spec_error.take().map_or_else(|| InjectionPlan::parse(&self.injection.spec, &seed), Err);
         self.release_claims();

@@ -23,6 +23,7 @@ use soak_net::{
 use soak_plan::{
     expr::Scope,
     injection::{RecoveryState, SystemState},
+    observations::CATCH_UP_TIME,
 };
 
 /// Time for which a system must be healthy if it was never unhealthy after the fault. Its controller may not have noticed the fault yet.
@@ -33,7 +34,7 @@ const MIN_HEALTHY_TIME: Duration = Duration::from_secs(3);
 pub struct RecoveryWatch {
     lease: Option<Lease>,
     effect_lease: Option<Lease>,
-    was_unhealthy: bool,
+    unhealthy_at: Option<DateTime<Utc>>,
     healthy_since: Option<(Instant, DateTime<Utc>)>,
 }
 
@@ -86,13 +87,17 @@ pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -
         Err(message) => Some(message),
     };
     if let Some(message) = problem {
-        watch.was_unhealthy = true;
+        let now = clock::now();
+        let is_outdated = ctx.cluster.pods.interrupted_at().is_some_and(|at| now < at + CATCH_UP_TIME);
+        if !is_outdated || recovery.object_condition.is_none() {
+            watch.unhealthy_at = Some(now);
+        }
         watch.healthy_since = None;
         return RecoveryState::Unhealthy { message };
     }
     let (since, at) = *watch.healthy_since.get_or_insert_with(|| (Instant::now(), clock::now()));
-    if watch.was_unhealthy || since.elapsed() >= MIN_HEALTHY_TIME {
-        RecoveryState::Healthy { at }
+    if watch.unhealthy_at.is_some() || since.elapsed() >= MIN_HEALTHY_TIME.min(recovery.timeout.as_std() / 2) {
+        RecoveryState::Healthy { at, unhealthy_at: watch.unhealthy_at }
     } else {
         RecoveryState::Unhealthy { message: "the system is healthy; checking whether it stays healthy".into() }
     }

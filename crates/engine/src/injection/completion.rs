@@ -1,6 +1,6 @@
 //! Early and regular ends of an injection.
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{InjectionMachine, ObjectEventType, REVERT_FAILURE_TIME};
 use crate::set_condition;
@@ -10,6 +10,10 @@ use soak_api::{
     names::{condition_type, event, reason},
     text,
 };
+use soak_plan::injection::RecoveryState;
+
+/// Maximum interruption of the checks with which the time to recover still counts as measured.
+const MAX_CHECK_GAP: TimeDelta = TimeDelta::seconds(5);
 
 /// Returns the message of a journal entry with the name of its target.
 pub(super) fn describe_entry(entry: &JournalEntry) -> String {
@@ -121,8 +125,8 @@ impl InjectionMachine<'_> {
             let (reason, failure) = (self.status.termination_reason.clone(), self.status.failure_message.clone());
             return self.finish(InjectionPhase::Failed, &reason, &failure);
         }
-        // With a second fault, the time would contain the outage that the second one caused.
-        let is_measured = self.observations.overlapping_injection.is_none() && self.pending_effect().is_none();
+        let unknown_time = self.describe_unknown_recovery_time();
+        let is_measured = unknown_time.is_empty() && self.pending_effect().is_none();
         if let Some((injected, at)) = self.status.injected_at.zip(healthy_at).filter(|_| is_measured) {
             let seconds = (at - injected).as_seconds_f64().max(0.0);
             self.status.time_to_recover_seconds = Some((seconds * 1_000.0).round() / 1_000.0);
@@ -144,17 +148,26 @@ impl InjectionMachine<'_> {
         };
         let is_early = !self.status.termination_reason.is_empty();
         let reverted = if is_early && self.has_reverted() { " and the fault was reverted" } else { "" };
-        let (unrestored, overlap) = (self.describe_unrestored(), self.describe_overlap());
-        let (reason, message) = (reason.to_owned(), format!("{message}{reverted}{unrestored}{overlap}"));
+        let unrestored = self.describe_unrestored();
+        let (reason, message) = (reason.to_owned(), format!("{message}{reverted}{unrestored}{unknown_time}"));
         self.finish(InjectionPhase::Recovered, &reason, &message);
     }
 
-    /// Returns the end of a message about a recovery that another injection has affected.
-    pub(super) fn describe_overlap(&self) -> String {
-        let other = self.observations.overlapping_injection.as_ref();
-        other.map_or_else(String::new, |other| {
-            format!("; the time to recover is unknown, because {other} affected the same target")
-        })
+    /// Returns the end of a message about a time to recover that would include a second fault or an interruption of the operator.
+    pub(super) fn describe_unknown_recovery_time(&self) -> String {
+        let cause = match &self.observations.overlapping_injection {
+            Some(other) => format!("{other} affected the same target"),
+            None if self.has_missed_recovery() => "the operator was down or could not reach the API server".into(),
+            None => return String::new(),
+        };
+        format!("; the time to recover is unknown, because {cause}")
+    }
+
+    /// Returns whether the system has recovered while the operator could not check it.
+    fn has_missed_recovery(&self) -> bool {
+        let RecoveryState::Healthy { at, unhealthy_at } = self.observations.recovery else { return false };
+        let checked_at = unhealthy_at.max(self.status.reverted_at);
+        self.observations.interrupted_at > checked_at && checked_at.is_some_and(|checked| at - checked > MAX_CHECK_GAP)
     }
 
     /// Sets the final phase of the injection.

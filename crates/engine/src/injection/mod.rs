@@ -26,6 +26,7 @@ use soak_plan::{
         EntryObservation, InjectionEffect, InjectionObservations, InjectionPlan, RecoveryState, SystemState,
         TargetSearch, fields,
     },
+    observations::CATCH_UP_TIME,
 };
 
 /// Time that the injection of a fault can take. After it, the fault is reverted.
@@ -434,29 +435,28 @@ impl InjectionMachine<'_> {
             );
         }
         let timeout = self.plan.ok().and_then(|plan| plan.recovery.as_ref()).map(|recovery| recovery.timeout);
-        match (&self.observations.recovery, timeout) {
-            (RecoveryState::Healthy { at }, _) => self.finish_reverted(Some(*at)),
-            (_, None) => self.finish_reverted(None),
-            (health, Some(timeout)) => {
-                let detail = match health {
-                    RecoveryState::Unhealthy { message } => message.clone(),
-                    // The latest message remains until the next check.
-                    _ if self.status.reason == reason::RECOVERING => self.status.message.clone(),
-                    _ => String::new(),
-                };
-                let since = self.status.reverted_at.unwrap_or(self.now);
-                if self.has_reached(since + timeout.as_chrono()) {
-                    let cause = if detail.is_empty() { String::new() } else { format!(": {detail}") };
-                    let message = format!(
-                        "The fault has ended, but the system was not healthy within {timeout}{cause}{}",
-                        self.describe_overlap()
-                    );
-                    return self.finish(InjectionPhase::Failed, reason::NOT_RECOVERED, &message);
-                }
-                self.set_message(reason::RECOVERING, &detail);
-                self.effects.push(InjectionEffect::CheckRecovery);
+        let Some(timeout) = timeout else { return self.finish_reverted(None) };
+        let deadline = self.status.reverted_at.unwrap_or(self.now) + timeout.as_chrono();
+        let detail = match &self.observations.recovery {
+            RecoveryState::Healthy { at, unhealthy_at } if unhealthy_at.is_none_or(|at| at < deadline) => {
+                return self.finish_reverted(Some(*at));
             }
+            RecoveryState::Unhealthy { message } => message.clone(),
+            // The latest message remains until the next check.
+            _ if self.status.reason == reason::RECOVERING => self.status.message.clone(),
+            _ => String::new(),
+        };
+        // The system can have recovered while the operator could not check it.
+        if self.has_reached(self.observations.interrupted_at.map_or(deadline, |at| deadline.max(at + CATCH_UP_TIME))) {
+            let cause = if detail.is_empty() { String::new() } else { format!(": {detail}") };
+            let message = format!(
+                "The fault has ended, but the system was not healthy within {timeout}{cause}{}",
+                self.describe_unknown_recovery_time()
+            );
+            return self.finish(InjectionPhase::Failed, reason::NOT_RECOVERED, &message);
         }
+        self.set_message(reason::RECOVERING, &detail);
+        self.effects.push(InjectionEffect::CheckRecovery);
     }
 
     /// Returns the effect in the spec, unless the fault already had it.

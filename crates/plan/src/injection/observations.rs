@@ -100,6 +100,8 @@ pub enum RecoveryState {
     Unknown,
     Healthy {
         at: DateTime<Utc>,
+        /// Latest time at which the system was certainly not healthy.
+        unhealthy_at: Option<DateTime<Utc>>,
     },
     Unhealthy {
         message: String,
@@ -118,6 +120,8 @@ pub struct InjectionObservations {
     /// Time at which the condition in `spec.effect` was true.
     pub effect_observed_at: Option<DateTime<Utc>>,
     pub recovery: RecoveryState,
+    /// Latest time at which the operator was not running or could not watch its cluster.
+    pub interrupted_at: Option<DateTime<Utc>>,
     /// Description of another injection whose fault affected a target during the recovery, see [`find_overlap`](super::find_overlap).
     pub overlapping_injection: Option<String>,
     /// Reason why this injection must wait for another one, although its journal is stored. Both claim the same field, and the other one

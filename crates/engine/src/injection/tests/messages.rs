@@ -190,7 +190,7 @@ fn time_to_recover_excludes_second_fault_on_same_target() {
         ),
     ] {
         let observations = InjectionObservations {
-            recovery: RecoveryState::Healthy { at: world.now },
+            recovery: RecoveryState::Healthy { at: world.now, unhealthy_at: None },
             overlapping_injection,
             ..InjectionObservations::default()
         };
@@ -225,4 +225,23 @@ fn recovery_message_stays_until_next_observation() {
     assert_eq!((status, effects), (world.status(), vec![InjectionEffect::CheckRecovery]));
     world.settle_after(TimeDelta::minutes(1));
     assert_eq!(world.status().message, "The fault has ended, but the system was not healthy within 1m: ill");
+}
+
+#[test]
+fn recovery_during_downtime_of_operator_neither_fails_nor_is_measured() {
+    let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
+    world.settle_after(TimeDelta::seconds(10));
+    world.advance_time(TimeDelta::hours(1));
+    let at = world.now;
+    let decide = |world: &World, recovery| {
+        world.decide(&InjectionObservations { recovery, interrupted_at: Some(at), ..InjectionObservations::default() })
+    };
+    assert_eq!(decide(&world, RecoveryState::Unknown).effects, [InjectionEffect::CheckRecovery]);
+    let status = decide(&world, RecoveryState::Healthy { at, unhealthy_at: None }).status;
+    assert_eq!((status.phase, status.time_to_recover_seconds), (InjectionPhase::Recovered, None));
+    assert!(status.message.contains("unknown, because the operator was down"), "{}", status.message);
+    world.advance_time(TimeDelta::seconds(10));
+    for recovery in [RecoveryState::Unknown, RecoveryState::Healthy { at: world.now, unhealthy_at: Some(at) }] {
+        assert_eq!(decide(&world, recovery).status.reason, reason::NOT_RECOVERED);
+    }
 }

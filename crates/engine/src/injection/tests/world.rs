@@ -287,7 +287,7 @@ impl World {
                 }
                 InjectionEffect::CheckRecovery => {
                     let health = if self.healthy {
-                        RecoveryState::Healthy { at: self.now }
+                        RecoveryState::Healthy { at: self.now, unhealthy_at: None }
                     } else {
                         RecoveryState::Unhealthy { message: "ill".into() }
                     };
