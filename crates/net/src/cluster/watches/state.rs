@@ -252,7 +252,8 @@ impl WatchState {
                 self.check_size()
             }
             Event::InitDone => {
-                let first = !std::mem::replace(&mut self.synced, true) || self.failure.take().is_some();
+                let had_failed = self.failure.take().is_some();
+                let first = !std::mem::replace(&mut self.synced, true) || had_failed;
                 let new = self.listing.take().unwrap_or_default();
                 self.replaced_bytes = 0;
                 let old = std::mem::replace(&mut self.objects, new);
@@ -557,5 +558,18 @@ mod tests {
         assert!(matches!(state.lookup("a"), Lookup::Failed { transient: false, .. }));
         let runs = state.handle_event(Err(ApiFailure::definite(Class::Forbidden, "denied")), &types());
         assert!(runs.is_empty(), "the runs are woken once");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn first_list_ends_earlier_denial() {
+        let mut state = WatchState::default();
+        for _ in 0..2 {
+            state.handle_event(Err(ApiFailure::definite(Class::Forbidden, "denied")), &types());
+            tokio::time::advance(CONFIRMATION * 2).await;
+        }
+        assert!(matches!(state.lookup("a"), Lookup::Failed { .. }));
+        state.handle_event(Ok(Event::Init), &types());
+        state.handle_event(Ok(Event::InitDone), &types());
+        assert!(matches!(state.lookup("a"), Lookup::Absent));
     }
 }
