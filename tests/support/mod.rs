@@ -71,6 +71,7 @@ pub async fn client() -> Client {
 /// Namespace of one test, with a service account `soak` that can run pods.
 ///
 /// Tests delete the namespace when they succeed. After a failure, it remains for debugging.
+#[derive(Clone)]
 pub struct Namespace {
     pub name: String,
     pub client: Client,

@@ -37,7 +37,7 @@ impl InjectionReconciler<'_> {
         if self.injection.metadata.deletion_timestamp.is_some() && own.is_namespace_terminating(namespace).await {
             warn!(message, "fault not reverted, because the credentials were deleted with the namespace");
             let message = format!("not reverted, because the credentials were deleted with the namespace: {message}");
-            return EntryObservation::TargetDeleted { message };
+            return EntryObservation::Irreversible { message };
         }
         self.classify_failure(EntryObservation::Retrying { message: message.to_owned() })
     }

@@ -138,3 +138,22 @@ async fn injection_of_run_acts_on_its_cluster_and_survives_operator_crash() {
     assert!(injections(&namespace).list(&ListParams::default()).await.unwrap().items.is_empty());
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn fault_whose_credentials_were_deleted_with_namespace_is_left_behind() {
+    let namespace = Namespace::create("clusters").await;
+    let other = RemoteAccount::create(&namespace).await;
+    apply_secret(&namespace, &other.kubeconfig()).await;
+    let operator = start_operator(&namespace);
+    inject(&namespace).await;
+    operator.kill();
+    secrets(&namespace).delete("hub-b", &DeleteParams::default()).await.unwrap();
+    injections(&namespace).delete("there", &DeleteParams::default()).await.unwrap();
+    namespace.clone().delete().await;
+    let operator = start_operator(&namespace);
+    wait_for("the deletion of the injection", || async {
+        injections(&namespace).get_opt("there").await.ok()?.is_none().then_some(())
+    })
+    .await;
+    wait_for("the reason in the log", || async { operator.read_log().contains("LeftBehind").then_some(()) }).await;
+}
