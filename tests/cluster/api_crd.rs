@@ -593,3 +593,22 @@ async fn crds_are_small_and_cause_no_warnings() {
         assert_eq!(response.headers().get("warning"), None, "installing the CRD causes a warning");
     }
 }
+
+/// Helm applies the policy again if kubectl has installed it.
+#[tokio::test]
+async fn second_field_manager_applies_admission_policy_without_conflict() {
+    let client = client().await;
+    install_crds(&client).await;
+    for (object, plural) in
+        soak_api::admission().iter().zip(["validatingadmissionpolicies", "validatingadmissionpolicybindings"])
+    {
+        let name = object["metadata"]["name"].as_str().unwrap();
+        let request = Request::patch(format!(
+            "/apis/admissionregistration.k8s.io/v1/{plural}/{name}?dryRun=All&fieldManager=second"
+        ))
+        .header("content-type", "application/apply-patch+yaml")
+        .body(object.to_string().into_bytes())
+        .unwrap();
+        client.request::<Value>(request).await.unwrap();
+    }
+}

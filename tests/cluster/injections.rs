@@ -613,3 +613,19 @@ async fn fault_ends_when_namespace_of_target_is_deleted() {
     wait_until(&namespace, "patch", InjectionPhase::Recovered).await;
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn kubectl_shows_future_deadline() {
+    let namespace = create_namespace().await;
+    inject(&namespace, "patch", map_fault("settings", "1h")).await;
+    let deadline = json!("2999-01-01T00:00:00Z");
+    let status = Patch::Merge(json!({"status": {"deadline": deadline}}));
+    injections(&namespace).patch_status("patch", &PatchParams::default(), &status).await.unwrap();
+    let request = http::Request::get(injections(&namespace).resource_url())
+        .header("accept", "application/json;as=Table;v=v1;g=meta.k8s.io")
+        .body(Vec::new())
+        .unwrap();
+    let table: Value = namespace.client.request(request).await.unwrap();
+    assert!(table["rows"][0]["cells"].as_array().unwrap().contains(&deadline), "{table:#}");
+    namespace.delete().await;
+}

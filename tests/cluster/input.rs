@@ -128,6 +128,26 @@ async fn missing_output_fails_step_that_uses_it() {
 }
 
 #[tokio::test]
+async fn wait_for_missing_output_fails_before_its_timeout() {
+    let namespace = Namespace::create("input").await;
+    namespace
+        .allow("maps", json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list", "watch"]}]))
+        .await;
+    namespace.apply(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}})).await;
+    let _operator = Operator::start(&namespace);
+    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "settings"});
+    let steps = json!([
+        {"name": "say", "pod": script(r#"echo '{"question": 1}' > /dev/termination-log"#)},
+        {"name": "use", "wait": {"objectRef": object, "successCondition": "steps.say.outputs.answer == 42"}},
+    ]);
+    namespace.create_run("missing", phases(steps)).await;
+    let run = namespace.wait_until_finished("missing").await;
+    let step = &namespace.records(&run, "cycle").await[0]["phases"][0]["steps"][1];
+    assert!(step["state"] == "Failed" && step["message"].as_str().unwrap().contains("question"), "{step:#}");
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn timeout_of_wait_names_missing_object() {
     let namespace = Namespace::create("input").await;
     let maps = json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list", "watch"]}]);

@@ -24,8 +24,8 @@ pub fn run() -> Result<()> {
     eprintln!("The cluster continues to run. To explore it:");
     eprintln!("  export KUBECONFIG={kubeconfig}");
     for (command, description) in [
-        ("kubectl -n etcd-soak get soakruns -o wide", "the verdict"),
-        ("kubectl -n etcd-soak describe soakrun etcd-rolling-restart", "conditions and events"),
+        ("kubectl -n etcd-soak get soakruns.soak.dev -o wide", "the verdict"),
+        ("kubectl -n etcd-soak describe soakruns.soak.dev", "conditions and events"),
         ("kubectl -n etcd-soak get configmaps -l soak.dev/record", "records of all cycles, and the summary"),
     ] {
         eprintln!("  {command:<60}# {description}");

@@ -16,7 +16,7 @@ use crate::{
     support::{
         Namespace, Operator,
         bucket::{Bucket, SECRET},
-        operator_image, phase, script, wait_for,
+        is_running, operator_image, phase, script, wait_for,
     },
 };
 use soak_api::{names::reason, status::RunPhase};
@@ -237,4 +237,33 @@ async fn roles_swap_after_each_cycle_despite_operator_crashes() {
     }
     drop(operator);
     namespace.delete().await;
+}
+
+#[tokio::test]
+async fn namespace_deleted_during_outage_leaves_no_objects_on_other_cluster() {
+    let (namespace, remote) = (Namespace::create("clusters").await, Namespace::create("clusters").await);
+    let other = RemoteAccount::create(&remote).await;
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get", "list", "watch"]}]);
+    namespace.allow("secrets", rules).await;
+    let mut proxy = TcpProxy::start(other.address()).await;
+    apply_secret(&namespace, &other.kubeconfig_through(&proxy)).await;
+    let _operator = Operator::start(&namespace);
+    let mut apply = apply_step("there", "hub-b", "Run");
+    apply["apply"]["manifest"]["metadata"]["namespace"] = json!(remote.name);
+    let steps = json!([apply, {"name": "nap", "sleep": {"duration": "20m"}}]);
+    namespace.create_run("run", json!({"clusters": clusters(), "phases": [{"name": "work", "steps": steps}]})).await;
+    namespace.wait_until("run", "created its object", |run| is_running(run, "nap")).await;
+    proxy.stop().await;
+    secrets(&namespace).delete("hub-b", &DeleteParams::default()).await.unwrap();
+    namespace.clone().delete().await;
+    namespace.wait_until("run", "started its cleanup", |run| phase(run) == RunPhase::CleaningUp).await;
+    let maps: Api<ConfigMap> = Api::namespaced(remote.client.clone(), &remote.name);
+    assert!(maps.get_opt("there").await.unwrap().is_some());
+    proxy.restart().await;
+    wait_for("the deletion of the run", || async {
+        namespace.runs().get_opt("run").await.ok()?.is_none().then_some(())
+    })
+    .await;
+    assert_eq!(maps.get_opt("there").await.unwrap(), None);
+    remote.delete().await;
 }

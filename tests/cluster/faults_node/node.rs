@@ -247,6 +247,19 @@ async fn deleted_target_needs_no_revert() {
 }
 
 #[tokio::test]
+async fn deleted_target_needs_no_permissions_for_helpers() {
+    let fixture = Fixture::create().await;
+    fixture.create_script_pod("paused", COUNT_SCRIPT).await;
+    fixture.inject("pause", json!({"target": target("paused"), "process": {}, "duration": "10m"})).await;
+    fixture.wait_until_injected("pause").await;
+    fixture.helpers.allow("soak-pods", json!([])).await;
+    fixture.team.pods().delete("paused", &DeleteParams::default().grace_period(0)).await.unwrap();
+    fixture.abort("pause").await;
+    fixture.wait_until_recovered("pause").await;
+    fixture.delete().await;
+}
+
+#[tokio::test]
 async fn missing_exec_permission_prevents_helper() {
     let fixture = Fixture::create().await;
     fixture.create_script_pod("target", COUNT_SCRIPT).await;
