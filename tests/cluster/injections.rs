@@ -570,13 +570,7 @@ async fn sidecar_is_removed_after_other_client_changed_containers() {
 async fn fault_in_renamed_container_is_reported_as_left_behind() {
     let namespace = create_namespace().await;
     let _operator = start_operator(&namespace);
-    let deployment = |name: &str, image: &str| {
-        json!({
-            "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "app"},
-            "spec": {"replicas": 0, "selector": {"matchLabels": {"app": "app"}},
-                "template": {"metadata": {"labels": {"app": "app"}}, "spec": {"containers": [{"name": name, "image": image}]}}},
-        })
-    };
+    let deployment = |name: &str, image: &str| idle_deployment("app", &json!({"name": name, "image": image}));
     namespace.apply(deployment("old", "good")).await;
     let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "app"});
     let patch = json!({"patch": {"spec": deployment("old", "bad")["spec"]}});
@@ -627,5 +621,62 @@ async fn kubectl_shows_future_deadline() {
         .unwrap();
     let table: Value = namespace.client.request(request).await.unwrap();
     assert!(table["rows"][0]["cells"].as_array().unwrap().contains(&deadline), "{table:#}");
+    namespace.delete().await;
+}
+
+fn idle_deployment(name: &str, container: &Value) -> Value {
+    json!({
+        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name},
+        "spec": {"replicas": 0, "strategy": {"type": "Recreate"}, "selector": {"matchLabels": {"app": name}},
+            "template": {"metadata": {"labels": {"app": name}}, "spec": {"containers": [container]}}},
+    })
+}
+
+#[tokio::test]
+async fn revert_restores_fields_that_api_server_has_changed() {
+    let namespace = create_namespace().await;
+    namespace
+        .allow("services", json!([{"apiGroups": [""], "resources": ["services"], "verbs": ["get", "list", "patch"]}]))
+        .await;
+    let _operator = start_operator(&namespace);
+    let deployment = |name| idle_deployment(name, &json!({"name": "c", "image": "c"}));
+    let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "port"}, "spec": {"type": "NodePort", "ports": [{"port": 80}]}});
+    let pod = |spec: Value| json!({"template": {"spec": spec}});
+    for (manifest, spec) in [
+        (
+            deployment("probe"),
+            pod(json!({"containers": [{"name": "c", "readinessProbe": {"tcpSocket": {"port": 1}}}]})),
+        ),
+        (deployment("account"), pod(json!({"serviceAccountName": "none"}))),
+        (deployment("strategy"), json!({"strategy": {"type": "RollingUpdate"}})),
+        (service, json!({"type": "ClusterIP"})),
+    ] {
+        let before = namespace.apply(manifest.clone()).await;
+        let name = before["metadata"]["name"].as_str().unwrap();
+        let target = json!({"apiVersion": before["apiVersion"], "kind": before["kind"], "name": name});
+        let patch = json!({"type": "Strategic", "patch": {"spec": spec}});
+        inject(&namespace, name, json!({"target": target, "patch": patch, "duration": "1s"})).await;
+        assert_eq!(states(&wait_until(&namespace, name, InjectionPhase::Recovered).await), [EntryState::Reverted]);
+        // The manifest doesn't contain the fields that the API server sets.
+        assert_eq!(namespace.apply(manifest).await["spec"], before["spec"]);
+    }
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn added_probe_that_other_client_replaced_remains() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    let with_probe = |port: u16| {
+        idle_deployment("app", &json!({"name": "c", "image": "c", "readinessProbe": {"tcpSocket": {"port": port}}}))
+    };
+    namespace.apply(idle_deployment("app", &json!({"name": "c", "image": "c"}))).await;
+    let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "app"});
+    inject(&namespace, "probe", json!({"target": target, "patch": {"patch": with_probe(1)}, "duration": "1h"})).await;
+    wait_until(&namespace, "probe", InjectionPhase::Injected).await;
+    namespace.apply(with_probe(80)).await;
+    let abort = Patch::Merge(json!({"spec": {"abort": true}}));
+    injections(&namespace).patch("probe", &PatchParams::default(), &abort).await.unwrap();
+    assert_eq!(states(&wait_until(&namespace, "probe", InjectionPhase::Recovered).await), [EntryState::Superseded]);
     namespace.delete().await;
 }

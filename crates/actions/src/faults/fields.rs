@@ -21,8 +21,8 @@ use soak_plan::{
     injection::{
         EntryObservation,
         fields::{
-            FieldState, field_state, guard_operations, inject_operations, is_overwritten, is_removed, is_renamed,
-            patched_fields, revert_operations,
+            FieldState, field_state, guard_operations, inject_operations, is_adopted, is_overwritten, is_removed,
+            is_renamed, patched_fields, revert_operations,
         },
     },
 };
@@ -222,6 +222,7 @@ pub(super) async fn revert(
     let mut last_error = String::from("the object changes too often");
     let mut rejected_version = None;
     let mut has_patched = false;
+    let mut accepted_operations = Vec::new();
     for attempt in 0..MAX_ATTEMPTS {
         let (target, object) = match look_up_target(ctx, entry).await {
             Ok(TargetLookup::Object(target, object)) => (target, object),
@@ -229,7 +230,9 @@ pub(super) async fn revert(
             Err(failure) => return revert_failure(ctx, &entry.target, &failure).await,
         };
         let operations = revert_operations(fields, &object);
-        if operations.is_empty() {
+        // If another client has replaced an object of the fault, such as a probe, the API server sets its defaults again.
+        let has_only_defaults = operations == accepted_operations && is_adopted(fields, &object);
+        if operations.is_empty() || has_only_defaults {
             if ctx.has_pending_request() {
                 return EntryObservation::Retrying { message: "an earlier request may still inject the fault".into() };
             }
@@ -285,11 +288,11 @@ pub(super) async fn revert(
         let tests = field_tests.unwrap_or_else(|| version_test(&object));
         has_patched = true;
         // The next attempt reads the object again and confirms the revert.
-        match patch_if_unchanged(&target, &object, subresource, tests, operations).await {
+        match patch_if_unchanged(&target, &object, subresource, tests, operations.clone()).await {
             Ok(()) if soak_api::test_switches::is_disabled("read-back") => {
                 return EntryObservation::Reverted { message: String::new() };
             }
-            Ok(()) => {}
+            Ok(()) => accepted_operations = operations,
             Err(failure) if is_test_failure(&failure) => {
                 if failure.class == Class::Invalid {
                     rejected_version = Some(object["metadata"]["resourceVersion"].clone());

@@ -110,13 +110,32 @@ fn count_fields(value: &Value, path_bytes: usize) -> (usize, usize) {
 
 /// Returns the fields for the journal of a fault: those that it changes, and those that it only claims.
 pub fn journal_fields(before: &Value, after: &Value, touched: &[String]) -> Vec<FieldChange> {
-    let mut fields = differences(before, after, touched);
+    let mut fields = differences(before, after, &[touched, &dependent_paths(before, after, touched)].concat());
     // Each field takes a search of its list. Without the number, a similar item counts as a renamed one.
     for field in fields.iter_mut().take(MAX_PATCHED_FIELDS) {
         field.similar_items = NonZeroUsize::new(count_items_with_fault(field, before));
     }
     fields.extend(unchanged_fields(before, after, touched));
     fields
+}
+
+/// Fields, each with another field of the same object that the API server sets or removes with it.
+const DEPENDENT_FIELDS: [(&str, &str); 3] =
+    [("serviceAccountName", "serviceAccount"), ("type", "rollingUpdate"), ("sessionAffinity", "sessionAffinityConfig")];
+
+/// Returns the paths that the API server changes together with the `touched` ones. A revert must restore them too.
+fn dependent_paths(before: &Value, after: &Value, touched: &[String]) -> Vec<String> {
+    let dependent = |path: &String| {
+        let (parent, name) = split_pointer(path)?;
+        DEPENDENT_FIELDS.iter().find(|(field, _)| *field == name).map(|(_, other)| format!("{parent}/{other}"))
+    };
+    // A Service loses its address or its node ports if its type changes to an earlier one of this list.
+    let rank = |service: &Value| {
+        ["ExternalName", "ClusterIP", "NodePort", "LoadBalancer"].iter().position(|it| service["spec"]["type"] == *it)
+    };
+    let is_same_version = before["metadata"]["resourceVersion"] == after["metadata"]["resourceVersion"];
+    let loses_fields = before["kind"] == "Service" && rank(after) < rank(before) && is_same_version;
+    touched.iter().filter_map(dependent).chain(loses_fields.then(|| "/spec".into())).collect()
 }
 
 /// Returns whether a fault changes none of these fields.
@@ -151,10 +170,14 @@ fn compare(before: &Value, after: &Value, path: String, found: &mut Vec<FieldCha
     }
 }
 
-/// Adds the fields of a new object one by one, so that fields that other clients add to the object later are kept.
+/// Maps with independent entries, which several faults can change at the same time.
+const SHARED_MAPS: [&str; 6] = ["metadata", "annotations", "labels", "nodeSelector", "data", "binaryData"];
+
+/// Adds a new field. An object such as a probe is one change, because it is invalid or still has an effect without its fields.
 fn collect_added(value: &Value, path: String, found: &mut Vec<FieldChange>) {
+    let is_shared = split_pointer(&path).is_some_and(|(_, name)| SHARED_MAPS.contains(&name));
     match value {
-        Value::Object(fields) if !fields.is_empty() => {
+        Value::Object(fields) if is_shared && !fields.is_empty() => {
             for (name, field) in fields {
                 collect_added(field, format!("{path}/{}", escape(name)), found);
             }
@@ -257,6 +280,15 @@ pub fn is_removed(change: &FieldChange, object: &Value) -> bool {
     !is_unchanged(change) && change.after.is_some() && value_at(&change.path, object).is_none()
 }
 
+/// Returns whether all remains of a fault are in objects that it has added and another client has changed.
+pub fn is_adopted(changes: &[FieldChange], object: &Value) -> bool {
+    changes.iter().all(|change @ FieldChange { path, before, after, .. }| {
+        let is_added = before.is_none() && after.as_ref().is_some_and(Value::is_object);
+        let now = value_at(path, object);
+        !has_fault(before.as_ref(), after.as_ref(), now) || is_added && field_state(change, object) == FieldState::Other
+    })
+}
+
 /// Returns whether another client has renamed a list item with the fault, so that the fault remains after [`revert_operations`].
 ///
 /// The client could also have replaced the item by another one with the same value. The operator must not change such an item (S7).
@@ -338,6 +370,10 @@ fn revert_value(
             }
             Some(Value::Object(fields))
         }
+        (None, Some(Value::Object(_)), Some(Value::Object(_))) => {
+            let empty = json!({});
+            revert_value(Some(&empty), after, now, overwritten).filter(|rest| *rest != empty)
+        }
         (None, Some(Value::Array(after)), Some(Value::Array(now))) => {
             Some(revert_items(&[], after, now, overwritten).into())
         }
@@ -379,10 +415,14 @@ fn revert_keyed_items(
     let mut items = Vec::new();
     for item in now {
         let (old, new) = (find(before, item), find(after, item));
-        // Other clients can add fields to all items, such as environment variables to all containers.
-        let is_added_by_fault = old.is_none() && new.as_ref().is_some_and(|new| includes(item, new));
-        if !is_added_by_fault {
-            items.extend(revert_value(old.as_ref(), new.as_ref(), Some(item), overwritten));
+        match (&old, &new) {
+            // Other clients can add fields to all items, such as environment variables to all containers.
+            (None, Some(new)) if includes(item, new) => {}
+            (None, Some(_)) => {
+                *overwritten = true;
+                items.push(item.clone());
+            }
+            _ => items.extend(revert_value(old.as_ref(), new.as_ref(), Some(item), overwritten)),
         }
     }
     for (index, old) in before.iter().enumerate().filter(|(_, old)| find(now, old).is_none()) {

@@ -380,3 +380,15 @@ fn fault_in_renamed_item_is_found() {
         }
     }
 }
+
+#[test]
+fn added_object_keeps_only_fields_of_other_client() {
+    let after = json!({"resources": {"limits": {"cpu": "1m"}, "requests": {"cpu": "1m"}}});
+    let changes = differences(&json!({}), &after, &all_paths());
+    let mut shared = after.clone();
+    shared["resources"]["limits"]["memory"] = json!("1Gi");
+    for (mut now, expected) in [(after, json!({})), (shared, json!({"resources": {"limits": {"memory": "1Gi"}}}))] {
+        apply(&revert_operations(&changes, &now), &mut now);
+        assert_eq!(now, expected);
+    }
+}
