@@ -44,7 +44,7 @@ use soak_net::{
 };
 use soak_plan::{
     PlanError,
-    injection::{InjectionObservations, InjectionPlan, RecoveryState},
+    injection::{InjectionEffect, InjectionObservations, InjectionPlan, RecoveryState},
 };
 
 /// Maximum number of decisions in one reconcile, so that other injections are reconciled as well.
@@ -199,13 +199,10 @@ struct InjectionReconciler<'a> {
 
 impl InjectionReconciler<'_> {
     async fn reconcile(mut self) -> Result<Action, ReconcileError> {
-        let outage = self.ctx.controller.clusters.operator_cluster().pods.interrupted_at();
-        let interrupted_at = outage.max(Some(clock::now() - self.ctx.started_at.elapsed()));
-        let mut observations = InjectionObservations {
-            interrupted_at,
-            kill_switch: self.ctx.kill_switch.reason(),
-            ..InjectionObservations::default()
-        };
+        let mut observations =
+            InjectionObservations { kill_switch: self.ctx.kill_switch.reason(), ..InjectionObservations::default() };
+        let pods = &self.ctx.controller.clusters.operator_cluster().pods;
+        let mut has_checked_server = false;
         let seed = self.seed();
         let plan = self.spec_error.take().map_or_else(|| InjectionPlan::parse(&self.injection.spec, &seed), Err);
         self.release_claims();
@@ -213,8 +210,17 @@ impl InjectionReconciler<'_> {
             let decided_at = Instant::now();
             // The status has times in milliseconds. More precise times would look like a change.
             let now = clock::now().trunc_subsecs(3);
+            observations.interrupted_at = pods.interrupted_at().max(Some(now - self.ctx.started_at.elapsed()));
             let InjectionDecision { status, effects, wake_at } =
                 injection::decide(plan.as_ref(), &self.injection, &observations, now);
+            // The last check of the recovery is outdated if the API server hangs.
+            if !has_checked_server && status.reason == names::reason::NOT_RECOVERED && !self.status().phase.is_final() {
+                pods.check_interruption().await;
+                let check = vec![InjectionEffect::CheckRecovery];
+                self.perform(&plan, &seed, check, &mut observations, decided_at).await?;
+                has_checked_server = true;
+                continue;
+            }
             self.cache.retain_tasks(&effects::task_names(&effects));
             let result = if soak_api::test_switches::is_disabled("journal-before-effect") {
                 let stored = self.injection.status.replace(status);

@@ -13,7 +13,7 @@ use soak_net::{
     clock,
     cluster::{access::Permission, error::Class},
 };
-use soak_plan::observations::StepObservation;
+use soak_plan::observations::{CATCH_UP_TIME, StepObservation};
 
 impl StepKind for WaitStep {
     const PERMISSIONS: &'static str = "`list` and `watch` on the kind of the object";
@@ -32,8 +32,11 @@ impl StepKind for WaitStep {
             }
             Err(failure) => return StartedStep::finished(failed_request(&failure)),
         };
-        // Changes by a pod of the run may not have reached the watch yet. The watch itself reports a missing permission.
-        if ctx.has_external_writes
+        // The operator notices an outage of another cluster only with its next check.
+        let may_follow_outage = ctx.cluster.is_remote
+            || ctx.cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME);
+        // Changes by a pod of the run or during an outage may not have reached the watch yet. The watch reports a missing permission.
+        if (ctx.has_external_writes || may_follow_outage)
             && lease.watch_existed()
             && let Err(failure) = target.refresh().await
             && failure.class == Class::Transient

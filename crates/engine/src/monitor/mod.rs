@@ -363,9 +363,10 @@ pub(super) fn resolve_all(status: &mut SoakRunStatus, context: &mut Context<'_>)
 /// Returns whether a monitor that can fail a cycle has not been evaluated since the operator started. The phases of the cycle finished at
 /// `finished_at`. If the first evaluation takes too long, the cycle ends without it.
 pub(super) fn awaits_first_evaluation(plan: &Plan, finished_at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
+    let is_outdated = context.outdated_until().is_some_and(|until| !context.has_reached(until));
     let is_missing = plan.monitors.iter().any(|monitor| {
         monitor.rules.iter().any(|rule| rule.policy != AlertPolicy::Record)
-            && !context.observations.monitors.contains_key(&monitor.name)
+            && (is_outdated || !context.observations.monitors.contains_key(&monitor.name))
     });
     is_missing && !context.has_reached(finished_at + FIRST_EVALUATION_TIMEOUT)
 }

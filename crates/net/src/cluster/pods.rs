@@ -35,6 +35,8 @@ const DELETED_POD_TTL: Duration = Duration::from_mins(10);
 const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
 /// Interval at which the readiness of an unreachable API server is checked.
 const READY_INTERVAL: Duration = Duration::from_secs(1);
+/// Time without a response after which an API server counts as hanging.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Namespace and UID of a run. The namespace is included, because a pod of another tenant can name any run as its owner.
 type RunKey = (String, String);
@@ -138,6 +140,15 @@ impl PodCache {
     /// Returns the time at which the watch last failed to reach the API server. During an outage, it fails every few seconds.
     pub fn interrupted_at(&self) -> Option<DateTime<Utc>> {
         lock(&self.index).interrupted_at.map(|at| clock::now() - at.elapsed())
+    }
+
+    /// Records an interruption unless the API server responds. A watch needs minutes to notice a server that hangs.
+    pub async fn check_interruption(&self) {
+        let client = self.watch.api.clone().into_client();
+        let response = tokio::time::timeout(RESPONSE_TIMEOUT, client.apiserver_version()).await;
+        if !matches!(response, Ok(Ok(_) | Err(kube::Error::Api(_)))) {
+            lock(&self.index).interrupted_at = Some(Instant::now());
+        }
     }
 
     /// Returns a counter that changes each time the API server is ready again after an outage.
@@ -442,5 +453,17 @@ mod tests {
         let mut pod = pod("a", "Running");
         pod.metadata.owner_references = None;
         assert!(PodIndex::default().handle_event(Event::Apply(pod), Instant::now()).is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn hanging_server_counts_as_interruption() {
+        let hang = |_: http::Request<kube::client::Body>| {
+            std::future::pending::<Result<http::Response<kube::client::Body>, tower::BoxError>>()
+        };
+        let client = Client::new(tower::service_fn(hang), "n");
+        let pods = PodCache::new_remote(&client, "n", Arc::new(|_| {}), Arc::new(|_, _| {}));
+        assert_eq!(pods.interrupted_at(), None);
+        pods.check_interruption().await;
+        assert!(pods.interrupted_at().is_some());
     }
 }
