@@ -110,7 +110,7 @@ pub fn is_reachable(run: &SoakRun, name: &str) -> Option<bool> {
 
 /// TCP proxy that can be stopped and restarted.
 pub struct TcpProxy {
-    address: SocketAddr,
+    pub address: SocketAddr,
     upstream: SocketAddr,
     task: Option<JoinHandle<()>>,
 }

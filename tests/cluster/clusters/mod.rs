@@ -5,4 +5,5 @@
 mod faults;
 mod fixture;
 mod monitors;
+mod outage;
 mod runs;

@@ -518,6 +518,8 @@ fn cycle_ends_after_first_evaluation_of_its_monitors() {
             let mut observation = MonitorObservation::new(&plan, world.now);
             observation.update(world.now, evaluate(&plan, &Scope::new(), vec![subject]), true);
             world.monitors.insert(plan.name, observation);
+            world.interrupted_at = Some(world.now);
+            assert_eq!(world.advance_seconds(5).cycles.completed, 0, "the evaluation can precede the outage");
         }
         world.run_for(HOUR);
         assert_eq!(world.status().phase, phase, "{depth:?}: {}", world.status().message);
