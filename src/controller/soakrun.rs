@@ -192,15 +192,6 @@ async fn reconcile_run(
     future.instrument(span).await
 }
 
-/// Returns the number of phases and steps of the current section that have failed because something did not happen in time.
-fn count_timeouts(status: &SoakRunStatus) -> usize {
-    let phases = status.current_section.iter().flat_map(|section| &section.phases);
-    let reasons = phases.flat_map(|phase| {
-        phase.steps.iter().map(|step| &step.reason).chain(phase.failure.as_ref().map(|failure| &failure.reason))
-    });
-    reasons.filter(|it| [reason::TIMEOUT, reason::UNFINISHED].contains(&it.as_str())).count()
-}
-
 /// One reconcile of a run. Several decisions can share a status write if their effects only read from the cluster.
 struct RunReconciler<'a> {
     ctx: &'a Arc<ControllerContext>,
@@ -227,7 +218,6 @@ struct RunReconciler<'a> {
 impl RunReconciler<'_> {
     async fn reconcile(mut self) -> Result<Action, ReconcileError> {
         let attempt = soak_engine::run_attempt(&self.run);
-        let mut has_checked_server = false;
         for _ in 0..MAX_ROUNDS {
             // The next run attempt has the stored spec, or resolves its template again.
             if self.stored_spec.is_some() && soak_engine::run_attempt(&self.run) != attempt {
@@ -247,12 +237,6 @@ impl RunReconciler<'_> {
                 Some(missing) => soak_engine::wait_for_template(&self.run, missing, observations, now),
                 None => soak_engine::decide(plan, &self.run, &observations, now),
             };
-            // The observations are outdated if the API server hangs, and it can still accept the status when it returns.
-            if !has_checked_server && count_timeouts(&status) > self.run.status.as_ref().map_or(0, count_timeouts) {
-                self.ctx.clusters.operator_cluster().pods.check_interruption().await;
-                has_checked_server = true;
-                continue;
-            }
             let finalizer = finalizer_change(&effects);
             let (events, effects): (Vec<_>, Vec<_>) =
                 effects.into_iter().partition(|effect| matches!(effect, Effect::EmitEvent(_)));

@@ -44,7 +44,7 @@ use soak_net::{
 };
 use soak_plan::{
     PlanError,
-    injection::{InjectionEffect, InjectionObservations, InjectionPlan, RecoveryState},
+    injection::{InjectionObservations, InjectionPlan, RecoveryState},
 };
 
 /// Maximum number of decisions in one reconcile, so that other injections are reconciled as well.
@@ -202,7 +202,6 @@ impl InjectionReconciler<'_> {
         let mut observations =
             InjectionObservations { kill_switch: self.ctx.kill_switch.reason(), ..InjectionObservations::default() };
         let pods = &self.ctx.controller.clusters.operator_cluster().pods;
-        let mut has_checked_server = false;
         let seed = self.seed();
         let plan = self.spec_error.take().map_or_else(|| InjectionPlan::parse(&self.injection.spec, &seed), Err);
         self.release_claims();
@@ -213,14 +212,6 @@ impl InjectionReconciler<'_> {
             observations.interrupted_at = pods.interrupted_at().max(Some(now - self.ctx.started_at.elapsed()));
             let InjectionDecision { status, effects, wake_at } =
                 injection::decide(plan.as_ref(), &self.injection, &observations, now);
-            // The last check of the recovery is outdated if the API server hangs.
-            if !has_checked_server && status.reason == names::reason::NOT_RECOVERED && !self.status().phase.is_final() {
-                pods.check_interruption().await;
-                let check = vec![InjectionEffect::CheckRecovery];
-                self.perform(&plan, &seed, check, &mut observations, decided_at).await?;
-                has_checked_server = true;
-                continue;
-            }
             self.cache.retain_tasks(&effects::task_names(&effects));
             let result = if soak_api::test_switches::is_disabled("journal-before-effect") {
                 let stored = self.injection.status.replace(status);

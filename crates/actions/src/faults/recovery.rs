@@ -81,17 +81,20 @@ pub async fn check_effect(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> 
 /// Returns whether the system has recovered.
 pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> RecoveryState {
     let Some(recovery) = ctx.plan.and_then(|plan| plan.recovery.as_ref()) else { return RecoveryState::Unknown };
+    // After an outage, the watch can have an old object. A failed request says nothing about the system.
+    if let Some((resource, _)) = &recovery.object_condition
+        && ctx.cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME)
+        && let Err(failure) = async { resolve(ctx, resource).await?.refresh().await }.await
+    {
+        return RecoveryState::Unhealthy { message: failure.message };
+    }
     let problem = match check_conditions(ctx, recovery, &mut watch.lease, Absence::Fails).await {
         Ok(None) => return RecoveryState::Unknown,
         Ok(Some(())) => None,
         Err(message) => Some(message),
     };
     if let Some(message) = problem {
-        let now = clock::now();
-        let is_outdated = ctx.cluster.pods.interrupted_at().is_some_and(|at| now < at + CATCH_UP_TIME);
-        if !is_outdated || recovery.object_condition.is_none() {
-            watch.unhealthy_at = Some(now);
-        }
+        watch.unhealthy_at = Some(clock::now());
         watch.healthy_since = None;
         return RecoveryState::Unhealthy { message };
     }

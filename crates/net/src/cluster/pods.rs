@@ -35,6 +35,8 @@ const DELETED_POD_TTL: Duration = Duration::from_mins(10);
 const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
 /// Interval at which the readiness of an unreachable API server is checked.
 const READY_INTERVAL: Duration = Duration::from_secs(1);
+/// Pause between the requests that show whether the API server hangs.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 /// Time without a response after which an API server counts as hanging.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -62,7 +64,7 @@ struct PodIndex {
     next_expiry: Option<Instant>,
     /// Whether the API server is unreachable. A task waits until it is ready again.
     is_unreachable: bool,
-    /// Time at which the watch last failed to reach the API server.
+    /// Latest time at which the API server was unavailable.
     interrupted_at: Option<Instant>,
     /// Number of times that the API server was ready again after an outage.
     recoveries: tokio::sync::watch::Sender<u64>,
@@ -137,17 +139,19 @@ impl PodCache {
         lock(&self.index).synced
     }
 
-    /// Returns the time at which the watch last failed to reach the API server. During an outage, it fails every few seconds.
+    /// Returns the latest time at which the API server was unavailable. During an outage, the time advances every few seconds.
     pub fn interrupted_at(&self) -> Option<DateTime<Utc>> {
         lock(&self.index).interrupted_at.map(|at| clock::now() - at.elapsed())
     }
 
-    /// Records an interruption unless the API server responds. A watch needs minutes to notice a server that hangs.
-    pub async fn check_interruption(&self) {
+    /// Records interruptions while the API server hangs, which a watch notices only after minutes. Never returns.
+    pub async fn detect_hangs(self) {
         let client = self.watch.api.clone().into_client();
-        let response = tokio::time::timeout(RESPONSE_TIMEOUT, client.apiserver_version()).await;
-        if !matches!(response, Ok(Ok(_) | Err(kube::Error::Api(_)))) {
-            lock(&self.index).interrupted_at = Some(Instant::now());
+        loop {
+            tokio::time::sleep(HEARTBEAT_INTERVAL).await;
+            if tokio::time::timeout(RESPONSE_TIMEOUT, client.apiserver_version()).await.is_err() {
+                lock(&self.index).interrupted_at = Some(Instant::now());
+            }
         }
     }
 
@@ -463,7 +467,8 @@ mod tests {
         let client = Client::new(tower::service_fn(hang), "n");
         let pods = PodCache::new_remote(&client, "n", Arc::new(|_| {}), Arc::new(|_, _| {}));
         assert_eq!(pods.interrupted_at(), None);
-        pods.check_interruption().await;
+        tokio::spawn(pods.clone().detect_hangs());
+        tokio::time::sleep(2 * RESPONSE_TIMEOUT).await;
         assert!(pods.interrupted_at().is_some());
     }
 }
