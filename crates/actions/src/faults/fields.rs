@@ -21,8 +21,8 @@ use soak_plan::{
     injection::{
         EntryObservation,
         fields::{
-            FieldState, field_state, guard_operations, inject_operations, is_adopted, is_overwritten, is_removed,
-            is_renamed, patched_fields, revert_operations,
+            FieldState, field_state, guard_operations, inject_operations, is_adopted, is_left_behind, is_overwritten,
+            is_removed, patched_fields, revert_operations,
         },
     },
 };
@@ -187,8 +187,8 @@ pub(super) async fn inject(
     EntryObservation::Retrying { message: format!("{} changes too often", entry.target.title()) }
 }
 
-fn find_renamed<'a>(fields: &'a [FieldChange], object: &Value) -> Option<&'a FieldChange> {
-    run_blocking(|| fields.iter().find(|field| is_renamed(field, object)))
+fn find_left_behind<'a>(fields: &'a [FieldChange], object: &Value) -> Option<&'a FieldChange> {
+    run_blocking(|| fields.iter().find(|field| is_left_behind(field, object)))
 }
 
 /// Returns how the fault ended, or `None` while the object contains any part of it.
@@ -200,7 +200,7 @@ pub(super) async fn check(
     match look_up_target(ctx, entry).await.ok()? {
         TargetLookup::Missing(message) => Some(EntryObservation::Ended { by_client: false, message }),
         TargetLookup::Object(_, object)
-            if revert_operations(fields, &object).is_empty() && find_renamed(fields, &object).is_none() =>
+            if revert_operations(fields, &object).is_empty() && find_left_behind(fields, &object).is_none() =>
         {
             let title = entry.target.title();
             let message = match fields.iter().find(|field| is_overwritten(field, &object)) {
@@ -244,9 +244,10 @@ pub(super) async fn revert(
             {
                 continue;
             }
-            if let Some(FieldChange { path, .. }) = find_renamed(fields, &object) {
-                let message =
-                    format!("another client renamed a list item of {path}; restore its previous value yourself");
+            if let Some(FieldChange { path, .. }) = find_left_behind(fields, &object) {
+                let message = format!(
+                    "another client renamed or changed a list item of {path}; restore its previous value yourself"
+                );
                 return EntryObservation::Irreversible { message };
             }
             let had_ended = !has_patched && entry.state == EntryState::Injected;

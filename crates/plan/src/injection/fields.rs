@@ -289,16 +289,17 @@ pub fn is_adopted(changes: &[FieldChange], object: &Value) -> bool {
     })
 }
 
-/// Returns whether another client has renamed a list item with the fault, so that the fault remains after [`revert_operations`].
+/// Returns whether a fault remains after [`revert_operations`], because another client has renamed a list item with the fault, or changed
+/// a part of an item that the fault has added.
 ///
 /// The client could also have replaced the item by another one with the same value. The operator must not change such an item (S7).
-pub fn is_renamed(change: &FieldChange, object: &Value) -> bool {
+pub fn is_left_behind(change: &FieldChange, object: &Value) -> bool {
     if resolve_path(&change.path, object).is_none() {
         return count_items_with_fault(change, object) > change.similar_items.map_or(0, NonZeroUsize::get);
     }
     let values = [change.before.as_ref(), change.after.as_ref(), value_at(&change.path, object)];
     let [before, after, now] = values.map(|value| value.unwrap_or(&Value::Null));
-    has_renamed_item(before, after, now)
+    has_remaining_item(before, after, now)
 }
 
 /// Returns the number of fields with the value of the fault whose paths differ from that of `change` only in the names of items.
@@ -315,27 +316,30 @@ fn count_items_with_fault(change: &FieldChange, object: &Value) -> usize {
     values.into_iter().filter(|now| has_fault(change.before.as_ref(), change.after.as_ref(), *now)).count()
 }
 
-/// Returns whether a value that the fault has changed as a whole contains a list item with the fault and a new name.
-fn has_renamed_item(before: &Value, after: &Value, now: &Value) -> bool {
+/// Returns whether a value that the fault has changed as a whole still contains a list item with the fault.
+fn has_remaining_item(before: &Value, after: &Value, now: &Value) -> bool {
     fn items(list: &Value) -> impl Iterator<Item = &Value> {
         list.as_array().into_iter().flatten().filter(|item| item["name"].is_string())
+    }
+    fn content(item: &Value) -> impl Iterator<Item = (&String, &Value)> {
+        item.as_object().into_iter().flatten().filter(|(name, _)| *name != "name")
     }
     fn find<'a>(list: &'a Value, item: &Value) -> Option<&'a Value> {
         items(list).find(|other| other["name"] == item["name"])
     }
     if let Value::Object(fields) = after {
-        return fields.iter().any(|(name, after)| has_renamed_item(&before[name], after, &now[name]));
+        return fields.iter().any(|(name, after)| has_remaining_item(&before[name], after, &now[name]));
     }
     let unknown: Vec<_> = items(now).filter(|item| find(before, item).or(find(after, item)).is_none()).collect();
     let removed: Vec<_> = items(before).filter(|item| find(after, item).is_none()).collect();
     items(after).any(|new| match (find(before, new), find(now, new)) {
-        (old, Some(item)) => has_renamed_item(old.unwrap_or(&Value::Null), new, item),
+        (Some(old), Some(item)) => has_remaining_item(old, new, item),
+        (None, Some(item)) => content(new).any(|(name, value)| item[name] == *value),
         (Some(old), None) => unknown.iter().any(|item| has_fault(Some(old), Some(new), Some(item))),
         (None, None) => {
-            let fields = || new.as_object().into_iter().flatten().filter(|(name, _)| *name != "name");
-            let has_content = |item: &Value| fields().all(|(name, value)| includes(&item[name], value));
+            let has_content = |item: &Value| content(new).all(|(name, value)| includes(&item[name], value));
             // If the name was the whole fault, a new name ends it.
-            let is_name_only = fields().next().is_none() || removed.iter().copied().any(has_content);
+            let is_name_only = content(new).next().is_none() || removed.iter().copied().any(has_content);
             !is_name_only && unknown.iter().copied().any(has_content)
         }
     })

@@ -350,7 +350,7 @@ fn removed_item_returns_next_to_its_former_neighbors() {
 }
 
 #[test]
-fn fault_in_renamed_item_is_found() {
+fn fault_in_renamed_item_is_left_behind() {
     let object = |text: &str| {
         let item = |(name, value)| json!({"name": name, "value": value});
         let env: Vec<_> = text.split(' ').filter_map(|it| it.split_once('=')).map(item).collect();
@@ -371,7 +371,7 @@ fn fault_in_renamed_item_is_found() {
         ("a=good", "b=good", "x=good", false),
     ] {
         let changes = journal_fields(&object(before), &object(after), &all_paths());
-        let is_found = |object: &Value| changes.iter().any(|change| is_renamed(change, object));
+        let is_found = |object: &Value| changes.iter().any(|change| is_left_behind(change, object));
         assert_eq!(is_found(&object(now)), remains, "{before}, {after}, {now}");
         for (env, remains) in [(before, false), (after, true)] {
             let mut now = object(env);
@@ -391,4 +391,12 @@ fn added_object_keeps_only_fields_of_other_client() {
         apply(&revert_operations(&changes, &now), &mut now);
         assert_eq!(now, expected);
     }
+}
+
+#[test]
+fn added_item_is_left_behind_unless_other_client_replaced_all_values() {
+    let object = |image: &str, policy: &str| json!({"containers": [{"name": "a", "image": image, "policy": policy}]});
+    let changes = differences(&json!({}), &object("bad", "Always"), &all_paths());
+    assert!(is_left_behind(&changes[0], &object("bad", "Never")));
+    assert!(!is_left_behind(&changes[0], &object("theirs", "Never")));
 }
