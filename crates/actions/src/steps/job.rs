@@ -127,6 +127,9 @@ impl StepKind for JobStep {
                 }
                 handle.mark_existing();
                 let observation = evaluate_job(&job);
+                if ctx.step.background && ctx.step.ready_condition.is_none() {
+                    return require_pod(&job, observation);
+                }
                 with_readiness(ctx, job, observation)
             }
             WatchedObject::Unavailable(observation) => observation,
@@ -180,6 +183,17 @@ fn is_created_by_run(ctx: &StepContext<'_>, job: &Value) -> bool {
     }
     let owners = metadata["ownerReferences"].as_array();
     owners.is_some_and(|owners| owners.iter().any(|owner| owner["uid"] == *ctx.run.uid))
+}
+
+/// Returns that a running Job is not ready until one of its pods is ready or has succeeded. Otherwise, a cycle could succeed without its load.
+fn require_pod(job: &Value, observation: StepObservation) -> StepObservation {
+    let has_run = ["ready", "succeeded"].iter().any(|field| job["status"][field].as_i64() > Some(0));
+    match observation {
+        StepObservation::Running { since, message } if !has_run => {
+            StepObservation::NotReady { since, message: format!("no pod is ready; {message}") }
+        }
+        other => other,
+    }
 }
 
 fn evaluate_job(job: &Value) -> StepObservation {
@@ -274,5 +288,14 @@ mod tests {
             unreachable!()
         };
         assert_eq!(result.failure.unwrap().reason, "BackoffLimitExceeded");
+    }
+
+    #[test]
+    fn background_job_is_not_ready_until_pod_runs() {
+        for (ready, succeeded, expected) in [(0, 0, false), (1, 0, true), (0, 1, true)] {
+            let job = json!({"status": {"active": 1, "ready": ready, "succeeded": succeeded}});
+            let is_ready = matches!(require_pod(&job, evaluate_job(&job)), StepObservation::Running { .. });
+            assert_eq!(is_ready, expected, "{job}");
+        }
     }
 }
