@@ -204,7 +204,7 @@ impl Operator {
         controllers.spawn(schedule::run(ctx.clone(), settings.namespace.clone(), owned, shutdown.clone()));
         controllers.spawn(template_status::run(ctx.clone(), settings.namespace, shutdown.clone()));
         let gauges = tokio::spawn(update_run_gauges(store.clone(), ctx.clone()));
-        let heartbeat = tokio::spawn(ctx.clusters.operator_cluster().pods.clone().detect_hangs());
+        let heartbeat = tokio::spawn(ctx.clusters.operator_cluster().pods.clone().detect_interruptions());
         let controller = soakrun::RunController::new(ctx, settings.concurrency);
         controllers.spawn(reconcile::run(Arc::new(controller), store, watched, wakes, shutdown));
         controllers.join_all().await;

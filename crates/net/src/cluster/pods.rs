@@ -14,7 +14,7 @@ use super::{
     OnWatchFailure, RunRef, Wake,
     error::{ApiFailure, Class},
     pod_summary::{WatchedPod, find_run},
-    watch_loop::{WatchSelector, watch_objects},
+    watch_loop::{MAX_BACKOFF, WatchSelector, watch_objects},
 };
 use crate::{
     clock,
@@ -64,7 +64,7 @@ struct PodIndex {
     next_expiry: Option<Instant>,
     /// Whether the API server is unreachable. A task waits until it is ready again.
     is_unreachable: bool,
-    /// Latest time at which the API server was unavailable.
+    /// End of the last interruption of watches.
     interrupted_at: Option<Instant>,
     /// Number of times that the API server was ready again after an outage.
     recoveries: tokio::sync::watch::Sender<u64>,
@@ -139,18 +139,26 @@ impl PodCache {
         lock(&self.index).synced
     }
 
-    /// Returns the latest time at which the API server was unavailable. During an outage, the time advances every few seconds.
+    /// Returns the end of the last interruption of watches, which can be in the future. During an outage, the time advances every few seconds.
     pub fn interrupted_at(&self) -> Option<DateTime<Utc>> {
-        lock(&self.index).interrupted_at.map(|at| clock::now() - at.elapsed())
+        lock(&self.index)
+            .interrupted_at
+            .map(|at| clock::now() - at.elapsed() + at.saturating_duration_since(Instant::now()))
     }
 
-    /// Records interruptions while the API server hangs, which a watch notices only after minutes. Never returns.
-    pub async fn detect_hangs(self) {
+    /// Records interruptions while the API server hangs, which a watch notices only after minutes, or denies all requests. Never returns.
+    pub async fn detect_interruptions(self) {
         let client = self.watch.api.clone().into_client();
+        let mut watch_backoff = Duration::ZERO;
         loop {
             tokio::time::sleep(HEARTBEAT_INTERVAL).await;
-            if tokio::time::timeout(RESPONSE_TIMEOUT, client.apiserver_version()).await.is_err() {
-                lock(&self.index).interrupted_at = Some(Instant::now());
+            let response = tokio::time::timeout(RESPONSE_TIMEOUT, client.apiserver_version()).await;
+            // A watch that is denied pauses for about as long as the denial has lasted.
+            let is_denied = matches!(&response, Ok(Err(kube::Error::Api(status))) if [401, 403].contains(&status.code));
+            watch_backoff =
+                if is_denied { MAX_BACKOFF.min(watch_backoff + HEARTBEAT_INTERVAL) } else { Duration::ZERO };
+            if is_denied || response.is_err() {
+                lock(&self.index).interrupted_at = Some(Instant::now() + watch_backoff);
             }
         }
     }
@@ -467,8 +475,22 @@ mod tests {
         let client = Client::new(tower::service_fn(hang), "n");
         let pods = PodCache::new_remote(&client, "n", Arc::new(|_| {}), Arc::new(|_, _| {}));
         assert_eq!(pods.interrupted_at(), None);
-        tokio::spawn(pods.clone().detect_hangs());
+        tokio::spawn(pods.clone().detect_interruptions());
         tokio::time::sleep(2 * RESPONSE_TIMEOUT).await;
         assert!(pods.interrupted_at().is_some());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn interruption_by_denials_includes_backoff_of_watches() {
+        let deny = |_: http::Request<kube::client::Body>| {
+            let body = br#"{"kind": "Status", "status": "Failure", "code": 403}"#.to_vec();
+            std::future::ready(http::Response::builder().status(403).body(kube::client::Body::from(body)))
+        };
+        let client = Client::new(tower::service_fn(deny), "n");
+        let pods = PodCache::new_remote(&client, "n", Arc::new(|_| {}), Arc::new(|_, _| {}));
+        let started = clock::now();
+        tokio::spawn(pods.clone().detect_interruptions());
+        tokio::time::sleep(2 * MAX_BACKOFF).await;
+        assert!(pods.interrupted_at() > Some(started + MAX_BACKOFF / 2));
     }
 }

@@ -25,7 +25,7 @@ pub const WATCH_TIMEOUT_SECONDS: u32 = 120;
 const RELIST_INTERVAL: Duration = Duration::from_mins(10);
 
 const INITIAL_BACKOFF: Duration = Duration::from_millis(500);
-const MAX_BACKOFF: Duration = Duration::from_secs(30);
+pub(super) const MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// Maximum backoff while the API server is unreachable. A longer backoff would delay reverts after an outage (L2).
 const MAX_OUTAGE_BACKOFF: Duration = Duration::from_secs(2);
 /// Time without failures after which the backoff starts again.
