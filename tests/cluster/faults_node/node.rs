@@ -255,7 +255,8 @@ async fn deleted_target_needs_no_permissions_for_helpers() {
     fixture.helpers.allow("soak-pods", json!([])).await;
     fixture.team.pods().delete("paused", &DeleteParams::default().grace_period(0)).await.unwrap();
     fixture.abort("pause").await;
-    fixture.wait_until_recovered("pause").await;
+    // The helper pod remains, because the operator can't delete it.
+    fixture.wait_until("pause", InjectionPhase::Recovered).await;
     fixture.delete().await;
 }
 

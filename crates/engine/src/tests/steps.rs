@@ -574,7 +574,7 @@ fn step_timeout_reports_last_observation() {
     world.step_observations.insert(key.clone(), pending("Pulling"));
     world.reconcile();
     world.step_observations.insert(key, running);
-    world.now += TimeDelta::seconds(31);
+    world.now += TimeDelta::seconds(33);
     world.reconcile();
     let step = world.step("say");
     assert_eq!(step.reason, "Timeout");
