@@ -46,6 +46,7 @@ pub fn measure() -> Results {
         let alarms = drift_alarms(1, |rng| noise(rng, 200, correlation));
         results.at_most(&format!("driftFalseAlarmRate{name}"), alarms, goal);
     }
+    results.record("driftFalseAlarmRateAr099", drift_alarms(1, |rng| noise(rng, 200, 0.99)));
     results.at_most("driftFalseAlarmRateWarmUp", drift_alarms(1, warm_up), 0.1);
     results.at_most("driftFalseAlarmRateDayAndNight", drift_alarms(1, day_and_night), 0.1);
     results.at_most("driftFalseAlarmRate16Monitors", drift_alarms(16, |rng| noise(rng, 200, 0.0)), 0.05);

@@ -69,7 +69,8 @@ async fn cycle_whose_fault_had_no_effect_is_inconclusive() {
         .allow("faults", json!([{"apiGroups": ["soak.dev"], "resources": ["failureinjections"], "verbs": ["*"]}]))
         .await;
     namespace.apply(config_map(1)).await;
-    let _operator = Operator::start(&namespace);
+    let own = Namespace::create("effect-operator").await;
+    let _operator = Operator::start_in_namespace(&namespace, &own.name, &["--injection-namespace-label="]);
     let deletion = |condition: &str, timeout: &str| {
         let effect = json!({"objectRef": object_ref(), "successCondition": condition, "timeout": timeout});
         let template = json!({"target": object_ref(), "delete": {}, "effect": effect});
@@ -83,5 +84,6 @@ async fn cycle_whose_fault_had_no_effect_is_inconclusive() {
     let status = namespace.wait_until_finished("without").await.status.unwrap();
     assert_eq!(status.reason, reason::INCONCLUSIVE, "{}", status.message);
     assert!(status.recent_cycles[0].reason.starts_with(reason::NO_EFFECT), "{:?}", status.recent_cycles);
+    own.delete().await;
     namespace.delete().await;
 }

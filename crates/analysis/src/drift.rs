@@ -13,6 +13,9 @@ const SETTLING: f64 = 0.6;
 const SETTLED_SIGNIFICANCE: f64 = 0.11;
 /// Minimum number of values for each degree of freedom of a slope. A short series can look independent by chance.
 const VALUES_PER_FREEDOM: f64 = 3.0;
+/// Minimum degrees of freedom of a slope. Real leaks are slightly curved, so their residuals resemble their neighbors. The standard error
+/// already includes this, and with fewer degrees of freedom even a steep leak would not be significant.
+const MIN_FREEDOM: f64 = 3.0;
 
 /// Direction of a drift.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -76,7 +79,7 @@ impl Fit {
         let (times, values) = (block_means(&times), block_means(&limit_outliers(&values)));
         let ones = vec![1.0; times.len()];
         let mut slope = coefficient(&values, &[ones.clone(), times.clone()])?;
-        slope.freedom = slope.freedom.min(values.len() as f64 / VALUES_PER_FREEDOM);
+        slope.freedom = slope.freedom.min(values.len() as f64 / VALUES_PER_FREEDOM).max(MIN_FREEDOM);
         let mean = values.iter().sum::<f64>() / values.len() as f64;
         let change = slope.value * (times[times.len() - 1] - times[0]);
         let knot = times[0] + SETTLING * (times[times.len() - 1] - times[0]);

@@ -270,6 +270,13 @@ mod tests {
     }
 
     #[test]
+    fn curved_leak_fails_among_many_checks() {
+        let memory = samples((0..600).map(|minute: u32| 100.0 + f64::from(minute).powf(0.8)));
+        let verdict = growth(&memory.series, at_most(0.0), 0.995).map(|it| it.compare(at_most(0.0), false));
+        assert_eq!(verdict, Some(Verdict::Failed));
+    }
+
+    #[test]
     fn one_long_outage_proves_less_than_many_short_ones() {
         let high =
             |fails: fn(u32) -> bool| samples((0..2_000).map(|it| f64::from(fails(it)))).share(0.95).map(|it| it.high);

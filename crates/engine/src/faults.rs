@@ -49,8 +49,10 @@ pub(super) fn find_active(
     until: DateTime<Utc>,
 ) -> Option<String> {
     let overlaps = |step: &&StepStatus| {
-        let Some(OutputValue::Text(injected_at)) = step.outputs.get("injectedAt") else { return false };
-        injected_at.parse::<DateTime<Utc>>().is_ok_and(|at| at <= until) && step.finished_at.is_none_or(|at| at > from)
+        // The start of the step counts, because a deleted pod gets no requests long before it has terminated.
+        step.outputs.contains_key("injectedAt")
+            && step.started_at.is_some_and(|at| at <= until)
+            && step.finished_at.is_none_or(|at| at > from)
     };
     injections(plan, section).find(overlaps).map(|step| step.name.clone())
 }

@@ -3,7 +3,12 @@
 use super::document::{
     ChangeVerdict, ComparisonReport, DriftDirection, Estimate, MetricReport, MissingFault, Report, UsageReport,
 };
-use soak_api::{criteria::Statistic, format::bytes, records::SuccessRate, status::RunPhase};
+use soak_api::{
+    criteria::Statistic,
+    format::bytes,
+    records::SuccessRate,
+    status::{Outcome, RunPhase},
+};
 
 pub use soak_api::format::{duration, number, value};
 
@@ -52,7 +57,7 @@ pub fn unresolved_alert(report: &Report) -> &'static str {
     if report.finished_at.is_some() { "until the end of the run" } else { "still firing" }
 }
 
-/// Describes the success rate and its confidence interval.
+/// Describes the checks, the success rate and its confidence interval.
 pub fn success_summary(report: &Report) -> String {
     let counts = &report.cycles;
     let ended = counts.succeeded + counts.failed;
@@ -76,8 +81,11 @@ pub fn success_summary(report: &Report) -> String {
         let word = if counts.inconclusive == 1 { "cycle was" } else { "cycles were" };
         text = format!("{text}; {} {word} inconclusive", counts.inconclusive);
     }
-    text.push('.');
-    text
+    let succeeded = report.checks.iter().filter(|check| check.status.outcome == Outcome::Succeeded).count();
+    match report.checks.len() {
+        0 => format!("{text}."),
+        all => format!("{succeeded} of {all} checks succeeded. {text}."),
+    }
 }
 
 /// Returns a warning for each fault that was never injected.
