@@ -93,6 +93,13 @@ async fn run_without_records_has_clear_error() {
     namespace.delete().await;
 }
 
+#[test]
+fn completion_separates_description_with_tab() {
+    let mut plugin = std::process::Command::new(crate::support::plugin_path());
+    let completions = text(&plugin.args(["__complete", "--", "doct"]).output().unwrap().stdout);
+    assert!(completions.starts_with("doctor\tFind"), "{completions}");
+}
+
 /// The plugin must neither accept objects that the API server rejects, nor reject valid ones.
 #[tokio::test]
 async fn validation_has_same_result_as_api_server() {

@@ -8,7 +8,7 @@ use k8s_openapi::{
 };
 use kube::{
     Api, Client, Config, Resource, ResourceExt,
-    api::{ApiResource, DynamicObject, ListParams, Patch, PatchParams, PostParams},
+    api::{ApiResource, DynamicObject, ListParams, Patch, PatchParams},
     config::{KubeConfigOptions, Kubeconfig},
 };
 use serde::de::DeserializeOwned;
@@ -107,6 +107,11 @@ impl Cluster {
         Self { namespace: namespace.unwrap_or(&self.namespace).to_owned(), ..self.clone() }
     }
 
+    /// Returns the client, for objects outside the namespace.
+    pub fn client(&self) -> Client {
+        self.client.clone()
+    }
+
     /// Returns the namespace of the runs.
     pub fn namespace(&self) -> &str {
         &self.namespace
@@ -172,8 +177,11 @@ impl Cluster {
 
     /// Creates a run, and returns its name.
     pub async fn create_run(&self, manifest: Value) -> Result<String, ClusterError> {
-        let run = serde_json::from_value(manifest).map_err(kube::Error::SerdeError)?;
-        Ok(self.raw_runs(false).create(&PostParams::default(), &run).await?.name_any())
+        // By default, the API server drops unknown fields. A run with misspelled criteria would then succeed without them.
+        let url = format!("{}?fieldValidation=Strict&fieldManager=kubectl-soak", self.runs().resource_url());
+        let request = http::Request::post(url).header(http::header::CONTENT_TYPE, "application/json");
+        let request = request.body(manifest.to_string().into_bytes()).map_err(kube::Error::HttpError)?;
+        Ok(self.client.request::<DynamicObject>(request).await?.name_any())
     }
 
     pub fn not_found(&self, plural: &'static str, name: &str) -> ClusterError {

@@ -9,7 +9,7 @@ use kube::{
     api::{ApiResource, DynamicObject, ListParams},
 };
 
-use super::{Arguments, ClusterOptions, cluster::Cluster};
+use super::{Arguments, ClusterOptions, cluster::Cluster, get::clean};
 use soak_api::{SoakRun, SoakSchedule, SoakTemplate};
 
 /// Script that kubectl calls with the words after `kubectl soak`.
@@ -47,7 +47,7 @@ pub fn complete(mut words: Vec<OsString>) -> String {
     let found = complete_words(&mut command, words, index, directory.as_deref()).unwrap_or_default();
     let mut text = String::new();
     for candidate in found.iter().filter(|candidate| !candidate.is_hide_set()) {
-        text.push_str(&candidate.get_value().to_string_lossy());
+        text.push_str(&clean(&candidate.get_value().to_string_lossy()));
         if let Some(help) = candidate.get_help() {
             text.push('\t');
             text.push_str(help.to_string().lines().next().unwrap_or_default());

@@ -13,7 +13,7 @@ use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::{
-    CliError, DataFormat, cluster, cluster::Cluster, print, print_data, print_styled, table::format_table,
+    CliError, DataFormat, cluster, cluster::Cluster, print, print_data, print_raw, print_styled, table::format_table,
     text::elapsed, wait, warn,
 };
 use crate::report::format;
@@ -25,8 +25,10 @@ use soak_api::{
 };
 use soak_net::clock;
 
-/// Clears the terminal and moves the cursor to its first line.
-const CLEAR: &str = "\x1b[2J\x1b[H";
+/// Clears the terminal. Many terminals add its content to the scrollback.
+const CLEAR: &str = "\x1b[2J";
+/// Erases the previous view without adding it to the scrollback: first all from the second line, then the first line.
+const ERASE: &str = "\x1b[2H\x1b[J\x1b[H\x1b[K";
 
 /// Format of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -121,12 +123,13 @@ pub async fn get(cluster: &Cluster, name: &str, format: Option<OutputFormat>) ->
 /// Shows one run until it has finished.
 pub async fn watch(cluster: &Cluster, name: &str) -> Result<ExitCode, CliError> {
     let is_terminal = io::stdout().is_terminal();
-    let mut printed = String::new();
+    let (mut printed, mut is_first) = (String::new(), true);
     wait::follow(cluster, name, async |run| {
         if is_terminal {
             let view = Box::pin(view(cluster, run.clone())).await;
             // Without colors, `print_styled` would remove the control sequence.
-            print_raw(CLEAR)?;
+            print_raw(if std::mem::take(&mut is_first) { CLEAR } else { "" })?;
+            print_raw(ERASE)?;
             return print_styled(&view);
         }
         let status = run.status.clone().unwrap_or_default();
@@ -141,10 +144,6 @@ pub async fn watch(cluster: &Cluster, name: &str) -> Result<ExitCode, CliError> 
     })
     .await?;
     Ok(ExitCode::SUCCESS)
-}
-
-fn print_raw(text: &str) -> Result<(), CliError> {
-    super::check_written(super::write_all(&mut io::stdout().lock(), text))
 }
 
 async fn view(cluster: &Cluster, run: SoakRun) -> String {
@@ -387,7 +386,7 @@ fn deadline(at: Option<DateTime<Utc>>, now: DateTime<Utc>) -> String {
 }
 
 /// Escapes text from the cluster, which could control the terminal or forge a row.
-fn clean(text: &str) -> String {
+pub fn clean(text: &str) -> String {
     printable(&text.replace('\n', " "))
 }
 

@@ -3,8 +3,10 @@
 //! The plugin uses the kubeconfig and the permissions of its user. It reads runs, their pods, events and records, creates runs, and changes
 //! the fields that control a run.
 
+mod advice;
 mod cluster;
 mod complete;
+mod doctor;
 mod events;
 mod get;
 mod logs;
@@ -43,7 +45,7 @@ use soak_net::clock;
 
 const EXIT_CODES: &str = "Exit codes:
   0  The command succeeded. If it waits for a run, the run has succeeded
-  1  The command failed, a file is invalid, or the condition of --exit-code is met
+  1  The command failed, a file is invalid, doctor found a problem, or the condition of --exit-code is met
   2  The arguments are invalid
   3  The run failed: the system under test did not meet its criteria
   4  The run ended without a verdict on the system: it was aborted, is inconclusive, could not start, or its environment failed
@@ -107,6 +109,9 @@ enum Command {
         /// Same as FILES, as in kubectl.
         #[arg(short, long, value_name = "FILE")]
         filename: Vec<PathBuf>,
+        /// Also list the permissions that the service account needs for each step and fault.
+        #[arg(long)]
+        permissions: bool,
         /// Format of the result. By default, each problem is one line.
         #[arg(short, long, value_enum, value_name = "FORMAT")]
         output: Option<DataFormat>,
@@ -142,6 +147,8 @@ enum ClusterCommand {
         /// Service account whose permissions the run uses. Defaults to that in the file, or to `default`.
         #[arg(long, value_name = "NAME")]
         service_account: Option<String>,
+        #[command(flatten)]
+        metadata: start::Metadata,
         #[command(flatten)]
         wait: WaitOptions,
     },
@@ -199,6 +206,14 @@ enum ClusterCommand {
         /// Run attempt to read. Defaults to the latest.
         #[arg(long, requires = "json")]
         attempt: Option<u32>,
+    },
+    /// Find out why runs don't start: check the operator, permissions, nodes, quotas, webhooks, images and schedules.
+    Doctor {
+        /// Name of the run. By default, the active runs and the latest run of the namespace are checked.
+        run: Option<String>,
+        /// Format of the result. By default, each finding is one line.
+        #[arg(short, long, value_enum, value_name = "FORMAT")]
+        output: Option<DataFormat>,
     },
     /// Suspend a run. Running steps finish, but no new steps start.
     Suspend {
@@ -297,6 +312,9 @@ enum ClusterCommand {
         /// Run attempt to read. Defaults to the latest.
         #[arg(long)]
         attempt: Option<u32>,
+        /// Format of the manifest.
+        #[arg(short, long, value_enum, value_name = "FORMAT", default_value = "json")]
+        output: DataFormat,
     },
     /// Print internal data for troubleshooting.
     #[command(subcommand)]
@@ -315,6 +333,9 @@ struct WaitOptions {
     /// Directory for a report on the finished run. Implies --wait.
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
+    /// Format in which the run is printed. Can't be combined with --wait.
+    #[arg(short, long, value_enum, value_name = "FORMAT", conflicts_with_all = ["wait", "timeout", "report"])]
+    output: Option<get::OutputFormat>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -398,6 +419,11 @@ fn print_styled(text: &str) -> Result<(), CliError> {
     check_written(write_all(&mut anstream::stdout().lock(), text))
 }
 
+/// Writes text with control characters. The caller has escaped everything else.
+fn print_raw(text: &str) -> Result<(), CliError> {
+    check_written(write_all(&mut io::stdout().lock(), text))
+}
+
 /// Writes structured data.
 fn print_data(data: &impl Serialize, format: DataFormat) -> Result<(), CliError> {
     match format {
@@ -436,23 +462,23 @@ fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
                 Box::pin(run_on_cluster(command, &cluster)).await
             })
         }
-        Command::Validate { mut files, filename, output } => {
+        Command::Validate { mut files, filename, permissions, output } => {
             files.extend(filename);
-            validate_files(&files, output)
+            validate_files(&files, permissions, output)
         }
         Command::Completion => print(complete::SCRIPT).map(|()| ExitCode::SUCCESS),
-        Command::Complete { words } => print(&complete::complete(words)).map(|()| ExitCode::SUCCESS),
+        Command::Complete { words } => print_raw(&complete::complete(words)).map(|()| ExitCode::SUCCESS),
     }
 }
 
 async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<ExitCode, CliError> {
     match command {
-        ClusterCommand::Run { template, filename, set, name, service_account, wait } => {
+        ClusterCommand::Run { template, filename, set, name, service_account, metadata, wait } => {
             let manifest = match filename {
                 Some(path) => start::from_file(&path)?,
                 None => start::from_template(&template.unwrap_or_default()),
             };
-            let manifest = start::customize(manifest, name, service_account, &set);
+            let manifest = metadata.add_to(start::customize(manifest, name, service_account, &set));
             let cluster = cluster.with_namespace_of(&manifest);
             let name = cluster.create_run(manifest).await?;
             started(&cluster, &name, "created", wait).await
@@ -478,6 +504,7 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
             print(&events::format(&cluster.events(&run).await?, clock::now()))?;
             Ok(ExitCode::SUCCESS)
         }
+        ClusterCommand::Doctor { run, output } => Box::pin(doctor::doctor(cluster, run.as_deref(), output)).await,
         ClusterCommand::Suspend { run } => control(cluster, &run, json!({"suspend": true}), "suspended").await,
         ClusterCommand::Resume { run } => {
             let token = clock::now().to_rfc3339_opts(SecondsFormat::Millis, true);
@@ -528,9 +555,8 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
             }
             Ok(ExitCode::SUCCESS)
         }
-        ClusterCommand::Reproduce { run, step, cycle, attempt } => {
-            let manifest = reproduce_step(cluster, &run, &step, cycle, attempt).await?;
-            print_data(&manifest, DataFormat::Json)?;
+        ClusterCommand::Reproduce { run, step, cycle, attempt, output } => {
+            print_data(&reproduce_step(cluster, &run, &step, cycle, attempt).await?, output)?;
             Ok(ExitCode::SUCCESS)
         }
         ClusterCommand::Debug(DebugCommand::Checkpoint { run }) => {
@@ -594,8 +620,11 @@ async fn control(cluster: &Cluster, run: &str, spec: Value, result: &str) -> Res
 
 /// Prints that a run was started. Waits for its end if the options say so.
 async fn started(cluster: &Cluster, run: &str, result: &str, options: WaitOptions) -> Result<ExitCode, CliError> {
+    let WaitOptions { wait, timeout, report, output } = options;
+    if output.is_some() {
+        return Box::pin(get::get(cluster, run, output)).await;
+    }
     print(&format!("soakrun.soak.dev/{run} {result}\n"))?;
-    let WaitOptions { wait, timeout, report } = options;
     if wait || timeout.is_some() || report.is_some() {
         return wait_for_verdict(cluster, run, timeout, report).await;
     }
@@ -656,8 +685,8 @@ async fn write_report(
 }
 
 /// Prints the problems of each object in the files.
-fn validate_files(files: &[PathBuf], format: Option<DataFormat>) -> Result<ExitCode, CliError> {
-    let checked = validate::validate(&manifest::read(files)?);
+fn validate_files(files: &[PathBuf], permissions: bool, format: Option<DataFormat>) -> Result<ExitCode, CliError> {
+    let checked = validate::validate(&manifest::read(files)?, permissions);
     match format {
         Some(format) => print_data(&checked, format)?,
         None => print(&checked.iter().map(validate::Checked::lines).collect::<String>())?,

@@ -6,7 +6,34 @@ use serde_json::{Value, json};
 
 use super::{CliError, manifest};
 
-/// Parses the value of `--set`.
+/// Options that add metadata to a run.
+#[derive(Debug, clap::Args)]
+pub struct Metadata {
+    /// Label of the run. Can be repeated.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_parameter)]
+    label: Vec<(String, String)>,
+    /// Annotation of the run, such as `soak.dev/git-commit=4f2a`. Can be repeated.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_parameter)]
+    annotation: Vec<(String, String)>,
+}
+
+impl Metadata {
+    /// Returns a run with the labels and annotations.
+    pub fn add_to(self, mut run: Value) -> Value {
+        for (field, pairs) in [("labels", self.label), ("annotations", self.annotation)] {
+            let values = &mut run["metadata"][field];
+            // The API server rejects all other types.
+            if values.is_null() || values.is_object() {
+                for (name, value) in pairs {
+                    values[name] = value.into();
+                }
+            }
+        }
+        run
+    }
+}
+
+/// Parses an option of the form `NAME=VALUE`.
 pub fn parse_parameter(text: &str) -> Result<(String, String), String> {
     let (name, value) =
         text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("must have the form NAME=VALUE")?;

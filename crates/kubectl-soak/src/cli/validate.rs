@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
-use super::{manifest::Manifest, schema};
+use super::{advice, manifest::Manifest, schema};
 use soak_api::{FailureInjectionSpec, SoakRunSpec, SoakSchedule, soaktemplate::SoakTemplateSpec};
 use soak_net::clock;
 use soak_plan::{Plan, PlanError, cron_schedule::CronSchedule, injection::InjectionPlan, template};
@@ -23,12 +23,15 @@ pub struct Checked {
     /// Kind and name, such as `SoakRun nightly`.
     pub object: String,
     /// Problems of the object. Empty if it is valid.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<FieldMessage>,
+    /// Permissions that the steps and faults need, if the user has asked for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub permissions: Vec<FieldMessage>,
 }
 
-/// Problem of an object.
+/// Message about a field of an object.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub struct Problem {
+pub struct FieldMessage {
     pub line: u64,
     /// Path of the field. Empty for the whole object.
     pub field: String,
@@ -38,21 +41,19 @@ pub struct Problem {
 impl Checked {
     /// Returns a line for each problem, in the format of compilers, which editors and CI systems recognize.
     pub fn lines(&self) -> String {
-        let Self { file, document, line, object, problems } = self;
+        let Self { file, document, line, object, problems, permissions } = self;
         let object = if *document > 1 { format!("{object} (document {document})") } else { object.clone() };
-        if problems.is_empty() {
-            return format!("{file}:{line}: {object}: valid\n");
-        }
-        let problem = |Problem { line, field, message }: &Problem| {
+        let valid = problems.is_empty().then(|| format!("{file}:{line}: {object}: valid\n"));
+        let format = |FieldMessage { line, field, message }: &FieldMessage| {
             let field = if field.is_empty() { String::new() } else { format!("{field}: ") };
             format!("{file}:{line}: {object}: {field}{message}\n")
         };
-        problems.iter().map(problem).collect()
+        valid.into_iter().chain(problems.iter().chain(permissions).map(format)).collect()
     }
 }
 
 /// Validates all objects of `soak.dev`. Other objects are ignored.
-pub fn validate(manifests: &[Manifest]) -> Vec<Checked> {
+pub fn validate(manifests: &[Manifest], with_permissions: bool) -> Vec<Checked> {
     let templates = manifests.iter().filter(|it| it.value["kind"] == "SoakTemplate").filter_map(|it| {
         let spec = serde_json::from_value(it.value["spec"].clone()).ok()?;
         Some((it.value["metadata"]["name"].as_str()?.to_owned(), spec))
@@ -65,18 +66,15 @@ pub fn validate(manifests: &[Manifest]) -> Vec<Checked> {
     known
         .map(|manifest| {
             let problems = check(&manifest.value, &templates).into_iter();
+            let permissions = if with_permissions { permissions(&manifest.value) } else { Vec::new() };
+            let locate = |field: String, message| FieldMessage { line: manifest.line(&field), field, message };
             Checked {
                 file: manifest.path.clone(),
                 document: manifest.document,
                 line: manifest.line(""),
                 object: manifest.title(),
-                problems: problems
-                    .map(|PlanError { path, problem }| Problem {
-                        line: manifest.line(&path),
-                        field: path,
-                        message: problem,
-                    })
-                    .collect(),
+                problems: problems.map(|it| locate(it.path, it.problem)).collect(),
+                permissions: permissions.into_iter().map(|(field, message)| locate(field, message)).collect(),
             }
         })
         .collect()
@@ -138,20 +136,61 @@ fn check_schedule(object: &Value, templates: &Templates) -> Vec<PlanError> {
     problems
 }
 
+/// Values of a manifest with their paths.
+type Fields<'a> = Vec<(String, &'a Value)>;
+
+fn items<'a>(parent: &'a Value, path: &str, field: &str) -> Fields<'a> {
+    let items = parent[field].as_array().into_iter().flatten().enumerate();
+    items.map(|(index, item)| (format!("{path}.{field}[{index}]"), item)).collect()
+}
+
+/// Returns all steps of a run, including the members of parallel groups.
+fn steps<'a>(path: &str, run: &'a Value) -> Fields<'a> {
+    let mut steps = items(run, path, "setup");
+    steps.extend(items(run, path, "phases").iter().flat_map(|(path, phase)| items(phase, path, "steps")));
+    steps.extend(items(run, path, "cleanup"));
+    let members = steps.iter().flat_map(|(path, step)| items(step, path, "parallel")).collect();
+    [steps, members].concat()
+}
+
+/// Returns the templates of the injections that a run creates.
+fn injections<'a>(path: &str, run: &'a Value) -> Fields<'a> {
+    let steps = steps(path, run).into_iter().map(|(path, step)| (format!("{path}.inject"), &step["inject"]));
+    steps
+        .chain(items(run, path, "injections"))
+        .map(|(path, it)| (format!("{path}.template"), &it["template"]))
+        .collect()
+}
+
+/// Returns the path of each step and fault that needs permissions, and a description of them.
+fn permissions(object: &Value) -> Vec<(String, String)> {
+    let spec = &object["spec"];
+    let (path, run) = match object["kind"].as_str() {
+        Some("SoakTemplate") => ("spec.runSpec", &spec["runSpec"]),
+        Some("SoakSchedule") => ("spec.runTemplate.spec", &spec["runTemplate"]["spec"]),
+        _ => ("spec", spec),
+    };
+    let faults = if object["kind"] == "FailureInjection" { vec![("spec".into(), spec)] } else { injections(path, run) };
+    let alternatives: Fields<'_> = faults.iter().flat_map(|(path, it)| items(it, path, "alternatives")).collect();
+    let describe = |(path, parent): (String, &Value), look_up: fn(&str) -> Option<String>| {
+        let (text, body) = parent.as_object()?.iter().find_map(|(field, body)| Some((look_up(field)?, body)))?;
+        let references = [&body["objectRef"], &body["manifest"], &parent["target"], body];
+        let kind = references.into_iter().find_map(|it| it["kind"].as_str());
+        let kind = kind.map(|kind| format!(" for {kind}")).unwrap_or_default();
+        (text != "None").then(|| (path, format!("permissions{kind}: {text}")))
+    };
+    // The run creates each of its `injections` like an `inject` step.
+    let inject = json!({"inject": {}});
+    let injections = items(run, path, "injections").into_iter().map(|(path, _)| (path, &inject));
+    let steps = steps(path, run).into_iter().chain(injections).filter_map(|it| describe(it, advice::step_permissions));
+    steps
+        .chain(faults.into_iter().chain(alternatives).filter_map(|it| describe(it, advice::fault_permissions)))
+        .collect()
+}
+
 /// Checks the injections that a run creates. The operator creates them with a server-side dry run before the run starts.
 fn check_injections(path: &str, run: &Value) -> Vec<PlanError> {
-    fn items<'a>(parent: &'a Value, path: &str, field: &str) -> Vec<(String, &'a Value)> {
-        let items = parent[field].as_array().into_iter().flatten().enumerate();
-        items.map(|(index, item)| (format!("{path}.{field}[{index}]"), item)).collect()
-    }
-    let mut steps = [items(run, path, "setup"), items(run, path, "cleanup")].concat();
-    steps.extend(items(run, path, "phases").iter().flat_map(|(path, phase)| items(phase, path, "steps")));
-    let members: Vec<_> = steps.iter().flat_map(|(path, step)| items(step, path, "parallel")).collect();
-    let steps = steps.iter().chain(&members).map(|(path, step)| (format!("{path}.inject"), &step["inject"]));
-    let injections = steps.chain(items(run, path, "injections"));
-    injections
-        .flat_map(|(path, injection)| check_injection(&format!("{path}.template"), &injection["template"]))
-        .collect()
+    injections(path, run).into_iter().flat_map(|(path, template)| check_injection(&path, template)).collect()
 }
 
 /// Checks the template of an injection. Expressions have no value yet, so a template with expressions can't be checked.
@@ -171,7 +210,7 @@ mod tests {
     use crate::cli::manifest;
 
     fn lines(text: &str) -> String {
-        validate(&manifest::parse("a.yaml", text).unwrap()).iter().map(Checked::lines).collect()
+        validate(&manifest::parse("a.yaml", text).unwrap(), false).iter().map(Checked::lines).collect()
     }
 
     fn run(fields: &str) -> String {
@@ -186,7 +225,7 @@ mod tests {
     fn examples_of_repository_are_valid() {
         let examples = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples");
         let directories = ["etcd-rolling-restart", "hub-switchover", "raft-resilience", "raft-resilience/scenarios"];
-        let checked = validate(&manifest::read(&directories.map(|directory| examples.join(directory))).unwrap());
+        let checked = validate(&manifest::read(&directories.map(|directory| examples.join(directory))).unwrap(), false);
         let problems: String = checked.iter().filter(|it| !it.problems.is_empty()).map(Checked::lines).collect();
         assert!(checked.len() > 5 && problems.is_empty(), "{problems}");
     }
@@ -240,6 +279,15 @@ mod tests {
         assert!(found.starts_with("a.yaml:6: SoakSchedule a: spec.schedule: `0 25 * * *` is invalid"), "{found}");
         let found = schedule(&format!("  schedule: '@daily'\n{}", template.replace("cycles: 1", "cycles: 0")));
         assert_eq!(found, "a.yaml:9: SoakSchedule a: spec.runTemplate.spec.cycles: must be at least 1\n");
+    }
+
+    #[test]
+    fn permissions_name_step_kind_and_verbs() {
+        let wait = "{objectRef: {apiVersion: apps/v1, kind: Deployment, name: a}, successCondition: 'true'}";
+        let manifests = manifest::parse("a.yaml", &run(&format!("{STEPS}    - {{name: w, wait: {wait}}}\n"))).unwrap();
+        let expected = "a.yaml:1: SoakRun a: valid\na.yaml:12: SoakRun a: spec.phases[0].steps[1]: \
+                        permissions for Deployment: `list` and `watch` on the kind of the object\n";
+        assert_eq!(validate(&manifests, true)[0].lines(), expected);
     }
 
     #[test]
