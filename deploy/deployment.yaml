@@ -102,3 +102,4 @@ spec:
               cpu: 50m
               memory: 64Mi
 
+

@@ -11,7 +11,7 @@ if [ "${1:-}" = --check ]; then
   trap 'rm -r "$directory"' EXIT
 fi
 status=0
-for part in serviceaccount rbac deployment service networkpolicy-ingress; do
+for part in serviceaccount rbac deployment service networkpolicy-ingress gitops; do
   {
     echo "# Generated from charts/soak-operator/templates/$part.yaml by deploy/generate.sh. Do not edit."
     "$helm" template soak-operator ../charts/soak-operator --namespace soak-system --set crds.install=false \

@@ -9,3 +9,4 @@ resources:
   - deployment.yaml
   - service.yaml
   - networkpolicy-ingress.yaml
+  - gitops.yaml

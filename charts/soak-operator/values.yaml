@@ -160,6 +160,11 @@ resources:
     # Memory limit of the operator. Half of it is available for large inputs, such as specs and logs.
     memory: 512Mi
 
+gitops:
+  # Whether to reject runs and injections that Argo CD or Flux applies with ttlAfterFinished. These tools would create
+  # them again after each deletion.
+  rejectTTL: true
+
 podDisruptionBudget:
   # Maximum number of unavailable replicas. The chart creates the budget only for more than one replica.
   maxUnavailable: 1

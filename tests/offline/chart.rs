@@ -65,7 +65,7 @@ fn variable<'a>(deployment: &'a Value, name: &str) -> Option<&'a Value> {
 #[test]
 fn chart_values_keep_delete_or_omit_crds_and_policy() {
     let count = |arguments: &[&str]| {
-        let objects = render("soak-operator", arguments);
+        let objects = render("soak-operator", &[arguments, &["--set=gitops.rejectTTL=false"]].concat());
         let crds = of_kind(&objects, "CustomResourceDefinition").len();
         let policies =
             objects.iter().filter(|it| it["kind"].as_str().unwrap().starts_with("ValidatingAdmission")).count();

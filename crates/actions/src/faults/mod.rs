@@ -7,6 +7,7 @@ mod context;
 mod delete;
 mod dns;
 mod fields;
+mod gitops;
 mod helper;
 mod helper_pod;
 mod network;
@@ -171,7 +172,11 @@ pub async fn find_targets(ctx: &FaultContext<'_>) -> TargetSearch {
     let entries = each_fault!(&plan.fault, fault => fault.entries(ctx, &targets).await);
     match entries {
         Ok(journal) => match InjectionLimits::check_size(&journal).and_then(|()| check_revertible(&journal)) {
-            Ok(()) => TargetSearch::Targets { journal, matched_targets: candidates },
+            Ok(()) => TargetSearch::Targets {
+                warning: gitops::warning(&journal, &targets),
+                journal,
+                matched_targets: candidates,
+            },
             Err(error) => error.into(),
         },
         Err(error) => error.into(),

@@ -29,6 +29,8 @@ use soak_plan::{
     observations::CATCH_UP_TIME,
 };
 
+/// Reason of the event about a target that a GitOps tool may restore.
+const MANAGED_BY_GITOPS: &str = "ManagedByGitOps";
 /// Time that the injection of a fault can take. After it, the fault is reverted.
 const INJECT_TIMEOUT: TimeDelta = TimeDelta::seconds(60);
 /// Time that a deleted injection waits for a Toxiproxy that does not respond. Toxics exist only in the memory of that server.
@@ -186,7 +188,7 @@ impl InjectionMachine<'_> {
         }
         match &self.observations.search {
             None => self.effects.push(InjectionEffect::FindTargets),
-            Some(TargetSearch::Targets { journal, matched_targets }) => {
+            Some(TargetSearch::Targets { journal, matched_targets, warning }) => {
                 self.status.matched_targets = *matched_targets;
                 self.status.preview = journal.iter().map(|entry| entry.target.clone()).collect();
                 self.status.target_summary = summarize_targets(&self.status.preview);
@@ -194,6 +196,9 @@ impl InjectionMachine<'_> {
                     let hint = explain_unchanged_target(&plan.fault);
                     let message = format!("The fault would not change {}{hint}", entry.target.title());
                     return self.finish(InjectionPhase::Failed, reason::NO_CHANGE, &message);
+                }
+                if let Some(warning) = warning {
+                    self.emit_event(ObjectEventType::Warning, MANAGED_BY_GITOPS, warning.clone());
                 }
                 if self.injection.spec.dry_run {
                     let message = "The API server accepted the fault in a dry run; no target was changed";

@@ -16,6 +16,8 @@ pub enum TargetSearch {
         journal: Vec<JournalEntry>,
         /// Number of matching objects. Unset if the fault doesn't select objects.
         matched_targets: Option<u32>,
+        /// Warning about a GitOps tool that may revert the fault.
+        warning: Option<String>,
     },
     NoMatch {
         message: String,

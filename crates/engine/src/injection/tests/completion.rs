@@ -160,7 +160,7 @@ fn search_result_decides_whether_fault_is_injected() {
     let nothing = || TargetSearch::NoMatch { message: "no such pod".into() };
     let later = TargetSearch::NotYet { reason: "TooManyActive".into(), message: "3 are active".into() };
     let never = TargetSearch::Rejected { reason: "PermissionDenied".into(), message: "may not patch".into() };
-    let targets = || TargetSearch::Targets { journal: journal_entries(&["a"]), matched_targets: None };
+    let targets = || TargetSearch::Targets { journal: journal_entries(&["a"]), matched_targets: None, warning: None };
     let dry = "The API server accepted the fault in a dry run; no target was changed";
     for (more, found, phase, reason, message) in [
         (json!({}), nothing(), Failed, reason::NO_MATCHING_TARGET, "no such pod"),

@@ -167,7 +167,8 @@ fn target_summary_has_one_line() {
         let mut world = World::new(&json!({"duration": "10s"}));
         world.reconcile_once();
         world.reconcile_once();
-        let found = Some(TargetSearch::Targets { journal: journal_entries(names), matched_targets: Some(7) });
+        let found =
+            Some(TargetSearch::Targets { journal: journal_entries(names), matched_targets: Some(7), warning: None });
         let status = world.decide(&InjectionObservations { search: found, ..InjectionObservations::default() }).status;
         assert_eq!(
             (status.target_summary.as_str(), status.preview.len(), status.matched_targets),

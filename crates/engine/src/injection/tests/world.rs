@@ -316,6 +316,7 @@ impl World {
         };
         let revert = RevertAction::Fields { subresource: String::new(), fields };
         TargetSearch::Targets {
+            warning: None,
             journal: vec![JournalEntry { target, revert, ..JournalEntry::default() }],
             matched_targets: Some(1),
         }

@@ -1,0 +1,4 @@
+obj.spec.abort = false
+obj.spec.suspend = false
+obj.spec.rerunToken = "argocd-" .. obj.metadata.generation
+return obj

@@ -1,0 +1,4 @@
+apiVersion: soak.dev/v1alpha1
+kind: SoakRun
+metadata: {name: running, generation: 1}
+spec: {serviceAccountName: soak}
