@@ -20,6 +20,7 @@ mod monitors;
 mod mutex;
 mod object_store;
 mod permissions;
+mod pipelines;
 mod pods;
 mod provenance;
 mod replicas;
