@@ -121,6 +121,46 @@ async fn inject_for_one_hour(namespace: &Namespace) -> ConfigMap {
     serde_json::from_value(settings).unwrap()
 }
 
+/// Checks that a run with a running pod continues after an upgrade, and repeats no step.
+async fn assert_run_survives(namespace: &Namespace, upgrade: impl Future<Output = ()>) {
+    let gate = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "upgraded"});
+    let steps = json!([
+        {"name": "load", "background": true, "timeout": "20m", "pod": script("trap 'exit 0' TERM; while true; do sleep 0.1; done")},
+        {"name": "gate", "timeout": "20m", "wait": {"objectRef": gate, "successCondition": "has(object.metadata)"}},
+    ]);
+    namespace.create_run("survivor", json!({"phases": [{"name": "work", "steps": steps}]})).await;
+    let before = namespace.wait_until("survivor", "started its pod", |run| support::is_running(run, "load")).await;
+    upgrade.await;
+    assert_eq!(support::phase(&namespace.runs().get("survivor").await.unwrap()), RunPhase::Running);
+    namespace.apply(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "upgraded"}})).await;
+    let after = namespace.wait_until_finished("survivor").await;
+    assert_eq!(support::phase(&after), RunPhase::Succeeded, "{:#?}", after.status);
+    let record = &namespace.records(&after, "cycle").await[0];
+    assert_eq!(
+        record["phases"][0]["steps"][0]["pod"],
+        json!(support::step(&before, "load").unwrap().pod),
+        "{record:#}"
+    );
+}
+
+async fn assert_ttl_of_gitops_is_rejected(namespace: &Namespace) {
+    let create = async |manager: &str, ttl: Option<&str>, annotation: &str| {
+        let run = json!({
+            "apiVersion": "soak.dev/v1alpha1", "kind": "SoakRun", "metadata": {"name": "ttl", "annotations": {annotation: "PostSync"}},
+            "spec": {"serviceAccountName": "soak", "templateRef": {"name": "t"}, "ttlAfterFinished": ttl},
+        });
+        let options = PostParams { dry_run: true, field_manager: Some(manager.into()) };
+        namespace.runs().create(&options, &serde_json::from_value(run).unwrap()).await.map(drop)
+    };
+    for manager in ["argocd-controller", "kustomize-controller"] {
+        let error = wait_for("the policy", || async { create(manager, Some("1h"), "other").await.err() }).await;
+        assert!(error.to_string().contains("spec.ttlAfterFinished: must be unset"), "{error}");
+    }
+    create("argocd-controller", Some("1h"), "argocd.argoproj.io/hook").await.unwrap();
+    create("argocd-controller", None, "other").await.unwrap();
+    create("kubectl", Some("1h"), "other").await.unwrap();
+}
+
 #[tokio::test]
 async fn installed_chart_executes_runs_and_uninstall_removes_everything() {
     let image = operator_image();
@@ -180,9 +220,16 @@ async fn installed_chart_executes_runs_and_uninstall_removes_everything() {
     // The API server has added its defaults to the update strategy of the stored Deployment.
     arguments[0] = "upgrade";
     arguments.push("--set=leaderElection.enabled=false");
-    helm(&arguments).await;
-
     let settings = inject_for_one_hour(&tenant).await;
+    assert_run_survives(&tenant, async {
+        helm(&arguments).await;
+        wait_for("the end of the old pod", || async { pods.get_opt(&pod_name).await.ok()?.is_none().then_some(()) })
+            .await;
+    })
+    .await;
+    assert_eq!(injections(&tenant).get("active").await.unwrap().status.unwrap().phase, InjectionPhase::Injected);
+    assert_ttl_of_gitops_is_rejected(&tenant).await;
+
     tenant
         .create_run(
             "endless",

@@ -3,5 +3,7 @@
 
 mod chart;
 mod dashboards;
+mod gitops;
 mod pod_security;
 mod reference;
+mod upgrade;
