@@ -103,7 +103,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
     if name == REPORT {
         command
             .arg("--chromium")
-            .arg(tools::chromium()?)
+            .arg(tools::debian("chromium")?)
             .arg("--directory")
             .arg(workspace::target().join("bench-report"));
     }

@@ -1,25 +1,56 @@
 //! `cargo xtask demo`: starts a cluster and the operator, executes an example run, and creates its report.
 
-use std::{path::PathBuf, process::Command};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use anyhow::{Context, Result, bail};
 
-use crate::{cluster, example, workspace};
+use crate::{cluster, example, existing_cluster::ExistingCluster, workspace};
 
 /// Name of the cluster, which continues to run after the demo.
 const CLUSTER: &str = "demo";
 
+/// Options of `cargo xtask demo`.
+#[derive(clap::Args)]
+pub struct Options {
+    /// Context of an existing cluster with one node, such as kind-kind, k3d-test or minikube. By default, a cluster is started.
+    #[arg(long)]
+    context: Option<String>,
+    /// Command that loads an OCI archive into that cluster. The path is appended. Defaults to that of kind, k3d or minikube.
+    #[arg(long, requires = "context")]
+    load_command: Option<String>,
+}
+
 /// Runs the demo. The last line on stdout is JSON with its results.
-pub fn run() -> Result<()> {
-    eprintln!("1. Starting a Kubernetes cluster on this machine. The first start builds it, which takes some time.");
-    let cluster = cluster::up(&cluster::Options::named(CLUSTER))?;
-    eprintln!("2. Starting the operator and a run that restarts the members of an etcd cluster under load.");
-    let log = workspace::target().join("demo").join("operator.log");
-    let mut results = example::run(example::find("etcd-rolling-restart")?, &cluster, &log, None)?;
+pub fn run(options: Options) -> Result<()> {
+    const RUN: &str = "2. Starting the operator and a run that restarts the members of an etcd cluster under load.";
+    let directory = workspace::target().join("demo");
+    let log = directory.join("operator.log");
+    let (mut results, kubeconfig, removal) = if let Some(context) = options.context {
+        eprintln!("1. Connecting to the cluster of context {context}.");
+        let cluster = ExistingCluster::connect(&context, options.load_command, &directory)?;
+        eprintln!("{RUN}");
+        let results = example::run_etcd_on(&cluster, &log)?;
+        if let Some(failure) = results.failure {
+            bail!("{failure}");
+        }
+        let removal = format!("kubectl --context {context} delete -f examples/etcd-rolling-restart/etcd.yaml");
+        (results.summary, cluster.kubectl.kubeconfig().to_owned(), removal)
+    } else {
+        eprintln!(
+            "1. Starting a Kubernetes cluster on this machine. The first start builds it, which takes some time."
+        );
+        let cluster = cluster::up(&cluster::Options::named(CLUSTER))?;
+        eprintln!("{RUN}");
+        let results = example::run(example::find("etcd-rolling-restart")?, &cluster, &log, None)?;
+        (results, cluster.kubeconfig, format!("cargo xtask cluster down --name {CLUSTER}"))
+    };
     eprintln!("3. Creating the report from the records in the cluster.");
-    let report = create_report(&cluster)?;
+    let report = create_report(&kubeconfig)?;
     results["report"] = report.display().to_string().into();
-    let kubeconfig = cluster.kubeconfig.display();
+    let kubeconfig = kubeconfig.display();
     eprintln!();
     eprintln!("The cluster continues to run. To explore it:");
     eprintln!("  export KUBECONFIG={kubeconfig}");
@@ -30,20 +61,20 @@ pub fn run() -> Result<()> {
     ] {
         eprintln!("  {command:<60}# {description}");
     }
-    eprintln!("The operator's log is {}. To delete the cluster:", log.display());
-    eprintln!("  cargo xtask cluster down --name {CLUSTER}");
+    eprintln!("The operator's log is {}. To remove the demo:", log.display());
+    eprintln!("  {removal}");
     eprintln!("Report: {}", report.display());
     println!("{results}");
     Ok(())
 }
 
 /// Creates the report with the kubectl plugin, and returns the path of its HTML page.
-fn create_report(cluster: &cluster::Running) -> Result<PathBuf> {
+fn create_report(kubeconfig: &Path) -> Result<PathBuf> {
     let plugin = workspace::binary("kubectl-soak")?;
     let directory = workspace::target().join("demo").join("report");
     let output = Command::new(&plugin)
         .args(["report", "etcd-rolling-restart", "--namespace", "etcd-soak", "--kubeconfig"])
-        .arg(&cluster.kubeconfig)
+        .arg(kubeconfig)
         .arg("--output")
         .arg(&directory)
         .output()

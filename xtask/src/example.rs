@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    path::Path,
+    path::{Path, PathBuf},
     thread,
     time::{Duration, Instant},
 };
@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::{
     cluster::Running,
+    existing_cluster::ExistingCluster,
     image::{self, ImageSpec},
     kubectl::Kubectl,
     operator::Operator,
@@ -249,6 +250,33 @@ fn etcd_results(_: &Kubectl, finished: &[FinishedRun]) -> Result<ExampleResults>
 fn prepare_etcd(cluster: &Running, kubectl: &Kubectl) -> Result<()> {
     load_ledger(cluster)?;
     apply_with_volumes(cluster, kubectl, "etcd-soak", &["examples/etcd-rolling-restart/etcd.yaml"])?;
+    wait_for_etcd(kubectl)
+}
+
+/// Executes `etcd-rolling-restart` on a cluster of the user, with an operator that watches only the namespace of the example.
+pub fn run_etcd_on(cluster: &ExistingCluster, log: &Path) -> Result<ExampleResults> {
+    let kubectl = &cluster.kubectl;
+    if kubectl.run(&["get", "nodes", "-o", "name"])?.lines().count() != 1 {
+        bail!("the cluster must have exactly one node, because the pods of the demo share directories of the node");
+    }
+    let selector = "--selector=app.kubernetes.io/part-of=soak-operator";
+    if !kubectl.run(&["get", "deployments", "--all-namespaces", selector, "-o", "name"])?.is_empty() {
+        bail!(
+            "the operator must not be installed in the cluster, because the demo replaces the CRDs and starts another one"
+        );
+    }
+    let etcd = ImageSpec::new("localhost/etcd:demo").file(&crate::tools::path("etcd")?, "bin/etcd", 0o755);
+    cluster.load_image(&image::build(&etcd)?)?;
+    cluster.load_image(&ledger_image()?)?;
+    kubectl.apply(&workspace::read("examples/etcd-rolling-restart/etcd.yaml")?.replace("/etcd:1", "/etcd:demo"))?;
+    wait_for_etcd(kubectl)?;
+    let operator = Operator::start(kubectl, log, &["--watch-namespace=etcd-soak".into()])?;
+    let run = execute_run(kubectl, "etcd-soak", "examples/etcd-rolling-restart/soakrun.yaml")?;
+    operator.stop()?;
+    etcd_results(kubectl, &[run])
+}
+
+fn wait_for_etcd(kubectl: &Kubectl) -> Result<()> {
     eprintln!("waiting for the etcd cluster");
     kubectl.run(&["rollout", "status", "statefulset/etcd", "-n", "etcd-soak", "--timeout=180s"])?;
     Ok(())
@@ -256,12 +284,15 @@ fn prepare_etcd(cluster: &Running, kubectl: &Kubectl) -> Result<()> {
 
 /// Builds the image of `etcd-ledger` and loads it into the cluster.
 pub fn load_ledger(cluster: &Running) -> Result<()> {
-    let image = image::build(
+    cluster.load_image(&ledger_image()?)
+}
+
+fn ledger_image() -> Result<PathBuf> {
+    image::build(
         &ImageSpec::new("localhost/etcd-ledger:1")
             .program(&workspace::binary("etcd-ledger")?, "bin/etcd-ledger")?
             .entrypoint(&["/bin/etcd-ledger"]),
-    )?;
-    cluster.load_image(&image)
+    )
 }
 
 /// Applies manifests with volumes on the node's disk. If the namespace does not exist, first deletes the data of its predecessor.

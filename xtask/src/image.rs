@@ -16,6 +16,9 @@ use tar::{Builder, EntryType, Header};
 
 use crate::tools;
 
+/// Architecture of this machine, whose programs the images contain.
+const ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+
 enum Entry {
     File { source: PathBuf, mode: u32 },
     Link { target: String },
@@ -106,7 +109,7 @@ fn output(program: &str, arguments: &[&Path]) -> Result<String> {
 pub fn build(spec: &ImageSpec) -> Result<PathBuf> {
     let layer = create_layer(spec).with_context(|| format!("failed to build image {}", spec.reference))?;
     let mut config = json!({
-        "architecture": "amd64",
+        "architecture": ARCHITECTURE,
         "os": "linux",
         "config": {"Entrypoint": spec.entrypoint, "Cmd": spec.command, "Env": ["PATH=/bin:/usr/bin"], "WorkingDir": "/"},
         "rootfs": {"type": "layers", "diff_ids": [digest(&layer)]},
@@ -128,7 +131,7 @@ pub fn build(spec: &ImageSpec) -> Result<PathBuf> {
             "mediaType": "application/vnd.oci.image.manifest.v1+json",
             "digest": digest(&manifest),
             "size": manifest.len(),
-            "platform": {"architecture": "amd64", "os": "linux"},
+            "platform": {"architecture": ARCHITECTURE, "os": "linux"},
             "annotations": {"io.containerd.image.name": spec.reference, "org.opencontainers.image.ref.name": spec.reference},
         }],
     }))?;

@@ -1,9 +1,11 @@
 //! `cargo xtask`: development tasks, such as local clusters, tests and generated files.
 
+mod audit;
 mod bench;
 mod cluster;
 mod demo;
 mod example;
+mod existing_cluster;
 mod faults;
 mod generate;
 mod hub_switchover;
@@ -35,7 +37,7 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Command {
     /// Start a cluster and the operator, and execute an example run with live progress.
-    Demo,
+    Demo(demo::Options),
     /// Run all tests, or one group of them. Requires only Rust, Go and root.
     Test(suite::Options),
     /// Execute an example.
@@ -146,7 +148,7 @@ fn main() -> ExitCode {
 
 fn run(command: Command) -> Result<()> {
     match command {
-        Command::Demo => demo::run(),
+        Command::Demo(options) => demo::run(options),
         Command::Fuzz { seconds } => suite::fuzz(seconds),
         Command::Test(options) => suite::run(&options),
         Command::Example { name, fast, cycles, resume, .. } if name == hub_switchover::NAME => {

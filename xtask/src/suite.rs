@@ -13,6 +13,7 @@ use clap::ValueEnum;
 use serde_json::{Value, json};
 
 use crate::{
+    audit,
     cluster::{self, Running},
     faults, generate, hub_switchover, operator_image, text, tools, toxiproxy, workspace,
 };
@@ -35,6 +36,8 @@ const TOOLS: [&str; 4] = ["helm", "kwok", "toxiproxy-server", "versitygw"];
 enum Group {
     /// Formatting and lints.
     Lint,
+    /// Secrets, scripts, workflows and dependencies. Requires micromamba, or actionlint and cargo-deny.
+    Audit,
     /// Unit tests, generated files and manifests.
     Unit,
     /// Tests on a cluster.
@@ -60,7 +63,7 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Also run the example hub-switchover, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Also run the whole audit, the example hub-switchover, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
     all: bool,
 }
@@ -75,6 +78,7 @@ pub fn run(options: &Options) -> Result<()> {
     match options.group {
         None => all(options),
         Some(Group::Lint) => lint(),
+        Some(Group::Audit) => audit::files().and_then(|()| audit::workflows_and_dependencies()),
         Some(Group::Unit) => unit(filter).and_then(|()| manifests(filter)),
         Some(Group::Cluster) => with_cluster(CLUSTER, options, |cluster| {
             run_tests("cluster", &filter.into_iter().collect::<Vec<_>>(), &environment(cluster)?)
@@ -96,11 +100,15 @@ fn all(options: &Options) -> Result<()> {
     let programs = thread::spawn(|| {
         tools::build(&[tools::CONTROL_PLANE, tools::NODE, &TOOLS].concat())?;
         tools::prometheus()?;
-        tools::chromium()
+        tools::debian("chromium")
     });
     lint()?;
     unit(None)?;
     part("Go programs", || programs.join().map_err(|_| anyhow!("the build panicked"))?)?;
+    part("secrets and scripts", audit::files)?;
+    if options.all {
+        part("workflows and dependencies", audit::workflows_and_dependencies)?;
+    }
     manifests(None)?;
     with_cluster(CLUSTER, options, |cluster| {
         let environment = environment(cluster)?;
@@ -149,6 +157,7 @@ fn unit(filter: Option<&str>) -> Result<()> {
 
 fn manifests(filter: Option<&str>) -> Result<()> {
     part("manifests", || {
+        tools::debian("lua5.1")?;
         let environment =
             [("SOAK_TEST_HELM", text(&tools::path("helm")?)), ("SOAK_TEST_KUBECTL", text(&tools::path("kubectl")?))];
         run_tests("offline", &filter.into_iter().collect::<Vec<_>>(), &environment)
@@ -231,8 +240,9 @@ fn environment(cluster: &Running) -> Result<Vec<(&'static str, String)>> {
     cluster.load_image(&toxiproxy::build()?)?;
     cluster.load_image(&operator_image::for_tests()?)?;
     workspace::binary("kubectl-soak")?;
+    tools::debian("jq")?;
     Ok(vec![
-        ("SOAK_TEST_CHROMIUM", text(&tools::chromium()?)),
+        ("SOAK_TEST_CHROMIUM", text(&tools::debian("chromium")?)),
         ("SOAK_TEST_HELM", text(&tools::path("helm")?)),
         ("SOAK_TEST_IMAGE", operator_image::REFERENCE.into()),
         ("SOAK_TEST_KUBECONFIG", text(&cluster.kubeconfig)),

@@ -35,7 +35,7 @@ pub fn lint() -> Result<()> {
 }
 
 /// Returns the path and the text of each file in the checkout, except the list of phrases and the lock file.
-fn repository_files() -> Result<Vec<(String, String)>> {
+pub fn repository_files() -> Result<Vec<(String, String)>> {
     let mut files = Vec::new();
     add_files(workspace::root(), &mut files)?;
     files.sort();

@@ -214,12 +214,26 @@ pub fn prometheus() -> Result<PathBuf> {
     Ok(binary)
 }
 
-/// Returns the path of Chromium. Installs its Debian package if it is missing.
-pub fn chromium() -> Result<PathBuf> {
-    let binary = PathBuf::from("/usr/bin/chromium");
+/// Returns the command for a program that Debian doesn't have. Installs it from conda-forge unless it is in the PATH.
+pub fn conda(name: &str, version: &str) -> Result<String> {
+    if Command::new(name).arg("--version").output().is_ok() {
+        return Ok(name.to_owned());
+    }
+    let prefix = cache().join(format!("bin/{name}-{version}")).display().to_string();
+    let (binary, package) = (format!("{prefix}/bin/{name}"), format!("{name}={version}"));
+    if !Path::new(&binary).exists() {
+        workspace::run("micromamba", &["create", "--yes", "--prefix", &prefix, "--channel=conda-forge", &package], &[])
+            .with_context(|| format!("failed to install {name}; install either {name} or micromamba"))?;
+    }
+    Ok(binary)
+}
+
+/// Returns the path of a program. Installs the Debian package of the same name if it is missing.
+pub fn debian(name: &str) -> Result<PathBuf> {
+    let binary = Path::new("/usr/bin").join(name);
     if !binary.exists() {
         apt(&["update"])?;
-        apt(&["install", "--yes", "--no-install-recommends", "chromium"])?;
+        apt(&["install", "--yes", "--no-install-recommends", name])?;
     }
     Ok(binary)
 }

@@ -58,7 +58,8 @@ pub fn generator() -> Result<PathBuf> {
 
 /// Builds the static operator of the released image and returns its path.
 pub fn released_operator() -> Result<PathBuf> {
-    const TARGET: &str = "x86_64-unknown-linux-gnu";
+    const TARGET: &str =
+        if cfg!(target_arch = "aarch64") { "aarch64-unknown-linux-gnu" } else { "x86_64-unknown-linux-gnu" };
     let arguments = [
         "build",
         "--quiet",

@@ -1,0 +1,51 @@
+# Runs the tests that need no cluster. This workflow has never been executed; see docs/development/releases.md.
+name: Test
+
+on:
+  pull_request:
+  push:
+    branches: [main]
+  workflow_call:
+
+permissions: {contents: read}
+
+defaults:
+  run: {shell: bash}
+
+env:
+  CARGO_INCREMENTAL: "0"
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    steps:
+      - &checkout
+        uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - &tools
+        name: Install tools
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes lua5.1
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/tools" --override-channels --channel conda-forge \
+            actionlint=1.7.12 cargo-deny=0.19.0 cargo-llvm-cov=0.8.5
+          echo "$RUNNER_TEMP/tools/bin" >>"$GITHUB_PATH"
+      - uses: actions/setup-go@v6
+        with: {go-version: "1.26", cache-dependency-path: xtask/go/*/go.sum}
+      - run: cargo xtask test lint
+      - run: cargo xtask test audit
+      - run: cargo xtask test unit
+
+  coverage:
+    runs-on: ubuntu-24.04
+    steps:
+      - *checkout
+      - *tools
+      - name: Measure the line coverage of the unit tests
+        run: |
+          rustup component add llvm-tools
+          cargo llvm-cov --workspace --lib --bins --html
+          cargo llvm-cov report --json --summary-only |
+            jq --raw-output '.data[0].totals.lines | "Unit tests execute \(.covered) of \(.count) lines."' >>"$GITHUB_STEP_SUMMARY"
+      - uses: actions/upload-artifact@v4
+        with: {name: coverage, path: target/llvm-cov/html}
