@@ -208,6 +208,10 @@ pub(super) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
         }
         StepObservation::Running { since, message } | StepObservation::NotReady { since, message } => {
             step.ready |= plan.background && !is_unready && step.state == StepState::Active;
+            // A step whose fault can't be reverted gets no result, but its record must show the fault.
+            if let (Action::Inject(_), Some(injected_at)) = (&plan.action, since) {
+                step.outputs.insert("injectedAt".into(), OutputValue::Text(injected_at.to_rfc3339()));
+            }
             // The clock of the node can be wrong, but nothing ran before the attempt started.
             let earliest = step.started_at.map_or(context.now, |started| started.min(context.now));
             let since = since.unwrap_or(context.now).clamp(earliest, context.now);

@@ -96,7 +96,7 @@ fn apply_checks(reason: &'static str, message: String, status: &SoakRunStatus) -
 
 /// Returns the end of a message about faults that were never injected, because a successful run has not tested them.
 fn describe_missing_faults(plan: &Plan, status: &SoakRunStatus) -> String {
-    // Each injected fault has this metric, unless there are too many metrics.
+    // Each reverted fault has this metric, unless there are too many metrics.
     let is_injected = |step: &StepPlan| {
         status.metrics.len() >= MAX_METRICS
             || status.metrics.iter().any(|metric| metric.name == format!("steps.{}.outputs.activeSeconds", step.path))
@@ -104,7 +104,8 @@ fn describe_missing_faults(plan: &Plan, status: &SoakRunStatus) -> String {
     let steps = plan.phases.iter().flat_map(|phase| &phase.steps);
     let missing = steps.filter(|step| matches!(step.action, Action::Inject(_)) && !is_injected(step));
     let names: Vec<&str> = missing.map(|step| step.path.as_str()).take(5).collect();
-    if names.is_empty() { String::new() } else { format!("; faults that were never injected: {}", names.join(", ")) }
+    let problem = if status.cycles.failed == 0 { "never injected" } else { "not injected or not reverted" };
+    if names.is_empty() { String::new() } else { format!("; faults that were {problem}: {}", names.join(", ")) }
 }
 
 fn evaluate_criteria(plan: &Plan, status: &SoakRunStatus) -> (&'static str, String) {

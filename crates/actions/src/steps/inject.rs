@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{
     StepKind,
-    context::{StartedStep, StepContext, StepHandle, running},
+    context::{StartedStep, StepContext, StepHandle},
     dry_run::{self, DryRunError},
     object::{ObjectError, PatchKind, WriteMode, with_readiness},
     outputs,
@@ -59,7 +59,8 @@ fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
 fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
     let status = FailureInjectionStatus::deserialize(&object["status"]).unwrap_or_default();
     if !status.phase.is_final() {
-        return with_readiness(ctx, object, running(describe("", &status)));
+        let running = StepObservation::Running { since: status.injected_at, message: describe("", &status) };
+        return with_readiness(ctx, object, running);
     }
     let expects_effect = status.injected_at.is_some() && object["spec"]["effect"].is_object();
     let mut result = match failure_reason(&status) {

@@ -50,6 +50,25 @@ fn final_message_names_faults_that_were_never_injected() {
 }
 
 #[test]
+fn fault_that_is_not_reverted_counts_as_injected() {
+    let mut world = World::new(json!({
+        "cycles": 1, "phases": [{"name": "work", "steps": [{"name": "rest", "sleep": {"duration": "9s"}}]}],
+        "injections": [{"name": "fault", "phase": "work", "template": {}}],
+    }));
+    while world.started_steps.is_empty() {
+        let decision = world.next_decision();
+        world.perform_decision(decision, usize::MAX);
+    }
+    let injected_at = world.now;
+    let reverting = soak_plan::StepObservation::Running { since: Some(injected_at), message: String::new() };
+    world.step_observations.insert(world.started_steps[0].0.clone(), reverting);
+    world.settle();
+    assert_eq!(world.step("fault").outputs["injectedAt"], OutputValue::Text(injected_at.to_rfc3339()));
+    let message = world.run_for(HOUR).message;
+    assert!(message.ends_with("faults that were not injected or not reverted: fault"), "{message}");
+}
+
+#[test]
 fn injection_probability_is_reproducible_with_seed() {
     let opened = |seed: u64, probability: f64| {
         let gate = InjectionTiming { cycle_interval: 1, probability, initial_delay: Duration::ZERO };
