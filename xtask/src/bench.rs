@@ -5,11 +5,22 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
-use crate::{cluster, kubectl::Kubectl, operator, operator_image, tools, workspace};
+use crate::{cluster, kubectl::Kubectl, manifests, operator, operator_image, tools, workspace};
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 10] =
-    [ANALYSIS, VERDICTS, REPORT, "start", "step-latency", "throughput", "requests", "growth", "scale", "recovery"];
+const BENCHMARKS: [&str; 11] = [
+    ANALYSIS,
+    VERDICTS,
+    REPORT,
+    manifests::NAME,
+    "start",
+    "step-latency",
+    "throughput",
+    "requests",
+    "growth",
+    "scale",
+    "recovery",
+];
 const ANALYSIS: &str = "analysis";
 const VERDICTS: &str = "verdicts";
 const REPORT: &str = "report";
@@ -22,7 +33,7 @@ fn needs_cluster(name: &str) -> bool {
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: analysis, verdicts, report, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: analysis, verdicts, report, manifests, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
     /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
     #[arg(long, default_value = "bench")]
@@ -36,6 +47,9 @@ pub struct Options {
     /// Number of cycles in `growth` and `analysis`. Defaults to 10,000.
     #[arg(long)]
     cycles: Option<u64>,
+    /// Manifest in `manifests`, such as `restarts`. Defaults to all.
+    #[arg(long)]
+    manifest: Option<String>,
 }
 
 /// Runs one or all benchmarks, and prints the results as JSON. For all benchmarks, also prints a table.
@@ -52,12 +66,15 @@ pub fn run(options: &Options) -> Result<()> {
         },
     };
     let uses_cluster = names.iter().any(|name| needs_cluster(name));
-    eprintln!("building the release");
-    let mut build = vec!["build", "--quiet", "--profile", "dist", "--package", "soak-bench"];
-    if uses_cluster {
-        build.extend(["--package", "soak-operator"]);
+    // The results of `manifests` don't depend on the speed of the operator.
+    if names != [manifests::NAME] {
+        eprintln!("building the release");
+        let mut build = vec!["build", "--quiet", "--profile", "dist", "--package", "soak-bench"];
+        if uses_cluster {
+            build.extend(["--package", "soak-operator"]);
+        }
+        workspace::run("cargo", &build, &[])?;
     }
-    workspace::run("cargo", &build, &[])?;
     let cluster = if uses_cluster {
         let cluster = cluster::up(&cluster::Options::named(&options.cluster))?;
         operator::install_crds(&Kubectl::new(&cluster.kubectl, &cluster.kubeconfig))?;
@@ -91,6 +108,9 @@ pub fn run(options: &Options) -> Result<()> {
 }
 
 fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) -> Result<Value> {
+    if let Some(cluster) = cluster.filter(|_| name == manifests::NAME) {
+        return manifests::run(cluster, options.manifest.as_deref());
+    }
     let release = workspace::target().join("dist");
     let mut command = Command::new(release.join("soak-bench"));
     command.arg(name);

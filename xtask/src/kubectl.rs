@@ -14,12 +14,18 @@ use serde_json::Value;
 pub struct Kubectl {
     program: PathBuf,
     kubeconfig: PathBuf,
+    namespace: Option<String>,
 }
 
 impl Kubectl {
     /// Returns kubectl for a cluster.
     pub fn new(program: &Path, kubeconfig: &Path) -> Self {
-        Self { program: program.to_owned(), kubeconfig: kubeconfig.to_owned() }
+        Self { program: program.to_owned(), kubeconfig: kubeconfig.to_owned(), namespace: None }
+    }
+
+    /// Returns kubectl for a namespace of the same cluster.
+    pub fn with_namespace(&self, namespace: &str) -> Self {
+        Self { namespace: Some(namespace.to_owned()), ..self.clone() }
     }
 
     /// Returns the path of the kubeconfig.
@@ -30,6 +36,7 @@ impl Kubectl {
     /// Returns a command without starting it.
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
+        command.args(self.namespace.iter().flat_map(|namespace| ["--namespace", namespace]));
         command.arg("--kubeconfig").arg(&self.kubeconfig).args(arguments);
         command
     }

@@ -11,6 +11,7 @@ mod generate;
 mod hub_switchover;
 mod image;
 mod kubectl;
+mod manifests;
 mod operator;
 mod operator_image;
 mod raft;

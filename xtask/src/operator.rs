@@ -30,6 +30,11 @@ impl Operator {
     /// Installs the CRDs and starts an existing binary of the operator.
     pub fn start_binary(binary: &Path, kubectl: &Kubectl, log: &Path, options: &[String]) -> Result<Self> {
         install_crds(kubectl)?;
+        Self::spawn(binary, kubectl, log, options)
+    }
+
+    /// Starts an existing binary of the operator on a cluster that has the CRDs.
+    pub fn spawn(binary: &Path, kubectl: &Kubectl, log: &Path, options: &[String]) -> Result<Self> {
         if let Some(directory) = log.parent() {
             fs::create_dir_all(directory)?;
         }
