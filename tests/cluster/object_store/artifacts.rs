@@ -414,5 +414,7 @@ async fn logs_of_successful_cycles_are_deleted_at_limit_of_run() {
     let files = read_files(&bucket);
     let has_log = |cycle| files.iter().any(|(path, _)| path.contains(&format!("logs/c00000{cycle}/")));
     assert_eq!([1, 2, 3].map(has_log), [true, false, true]);
+    plugin(&namespace, &["abort", "limit"]);
+    namespace.wait_until_finished("limit").await;
     namespace.delete().await;
 }
