@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    iter, panic,
+    fs, iter, panic,
     path::{Path, PathBuf},
     process::Command,
     thread,
@@ -147,7 +147,7 @@ impl Bench {
     /// Executes a manifest in a new namespace, with an operator that watches only this namespace.
     fn execute(&self, soak: &Soak, defect: Option<&Defect>) -> Result<()> {
         let name = format!("shop-{}-{}", soak.name, defect.map_or("healthy", |defect| defect.name));
-        let log = workspace::target().join("bench-manifests").join(format!("{name}.log"));
+        let log = log_directory().join(format!("{name}.log"));
         let operator = Operator::spawn(&self.operator, &self.kubectl, &log, &[format!("--watch-namespace={name}")])?;
         // An interrupted benchmark leaves its namespaces behind.
         let delete = || self.kubectl.run(&["delete", "namespace", &name, "--ignore-not-found", "--timeout=5m"]);
@@ -184,6 +184,10 @@ impl Namespace<'_> {
         let status = &self.kubectl.json(&["get", "soakrun", soak.name])?["status"];
         let verdict = ["phase", "reason", "message"].map(|field| text(status, field)).join(": ");
         eprintln!("  {}: {verdict}", self.name);
+        fs::write(
+            log_directory().join(format!("{}.jsonl", self.name)),
+            self.run_plugin(&["events", soak.name, "--json"])?,
+        )?;
         let Some(&Defect { found_by, .. }) = defect else {
             ensure!(status["phase"] == "Succeeded", "the run must succeed, but ended as {verdict}");
             return (soak.verify)(self);
@@ -275,6 +279,10 @@ fn map_concurrently<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync
         let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
         threads.into_iter().map(|it| it.join().unwrap_or_else(|cause| panic::resume_unwind(cause))).collect()
     })
+}
+
+fn log_directory() -> PathBuf {
+    workspace::target().join("bench-manifests")
 }
 
 fn read(name: &str) -> Result<String> {
