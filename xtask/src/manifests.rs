@@ -275,7 +275,6 @@ fn verify_injected(log: &[Value], step: &str, expected: &[u64]) -> Result<()> {
 /// Calls `work` for all items at the same time.
 fn map_concurrently<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     thread::scope(|scope| {
-        #[expect(clippy::needless_collect, reason = "all threads must start before the first one is joined")]
         let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
         threads.into_iter().map(|it| it.join().unwrap_or_else(|cause| panic::resume_unwind(cause))).collect()
     })
