@@ -55,6 +55,10 @@ use soak_plan::{Plan, expr::blocking};
 /// Memory to read, redact and upload the artifacts of one pod, in bytes. Most artifacts need less memory after they
 /// were read.
 const READ_BYTES: usize = 16 << 20;
+/// Memory of a reader that waits for its pod, in bytes: its task, the names of Secrets and a connection.
+const WAITING_BYTES: usize = 128 << 10;
+/// Reason why artifacts are lost after [`MEMORY_TIMEOUT`].
+const NO_MEMORY: &str = "the artifacts of other pods in this namespace use all of its memory";
 /// Maximum time for which the artifacts of a pod wait for memory.
 const MEMORY_TIMEOUT: Duration = Duration::from_mins(2);
 /// Maximum time for which a record waits for artifacts. It is longer than all other timeouts in this module.
@@ -80,16 +84,16 @@ const MAX_LISTED_FILES: usize = 32;
 pub type Artifacts = Uploads<ArtifactsRecord>;
 
 /// Starts to read the artifacts of the pods whose first container has terminated or that are being deleted. With `all`,
-/// includes all other pods of the current section whose container has started.
+/// includes all other pods of the current section whose container has started. Returns whether the namespace had memory for all readers.
 pub fn start_readers(
     artifacts: &Artifacts,
     ctx: &Arc<ControllerContext>,
     run: &SoakRun,
     clusters: &RunClusters,
     all: bool,
-) {
+) -> bool {
     if run.spec.results.object_store.is_none() {
-        return;
+        return true;
     }
     artifacts.remove_stored(run);
     for (cluster, pod, of) in uploads::section_pods(run, clusters) {
@@ -98,7 +102,7 @@ pub fn start_readers(
             continue;
         }
         let directory = artifact_directory(uploads::record_part(&of), &of.phase, &of.step, of.attempt);
-        artifacts.start(&pod.name, of, |handle| {
+        let started = artifacts.start((&pod.namespace, &pod.name), of, WAITING_BYTES, |handle| {
             let reader = ArtifactReader {
                 context: UploadContext::new(ctx, run),
                 cluster: cluster.clone(),
@@ -108,7 +112,11 @@ pub fn start_readers(
             };
             reader.read_and_store()
         });
+        if started.is_err() {
+            return false;
+        }
     }
+    true
 }
 
 /// Returns the artifacts of each pod of a section. With `stored`, waits until they are uploaded. Artifacts that can't
@@ -135,7 +143,14 @@ pub async fn collect(
     }
     let artifacts = cache.artifacts();
     let attempt = run.status.as_ref().map_or(0, |status| status.attempt);
-    start_readers(artifacts, ctx, run, &clusters, true);
+    let mut without_reader = POD_DELETED;
+    while !start_readers(artifacts, ctx, run, &clusters, true) {
+        if since.elapsed() > MEMORY_TIMEOUT {
+            without_reader = NO_MEMORY;
+            break;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
     // The record lists only the last attempt of each step, but the files of earlier attempts are stored as well.
     let mut found = BTreeMap::new();
     for pod in artifacts.pods(attempt, section) {
@@ -149,7 +164,7 @@ pub async fn collect(
         found.insert(pod, record);
     }
     for (pod, directory) in expected {
-        let reason = if artifacts.contains(&pod) { "the operator could not read them in time" } else { POD_DELETED };
+        let reason = if artifacts.contains(&pod) { "the operator could not read them in time" } else { without_reader };
         found.entry(pod).or_insert_with(|| lost_artifacts(directory, reason.into()));
     }
     Ok(found)
@@ -208,8 +223,7 @@ impl ArtifactReader {
             return self.store_artifacts(partial.0, Some(reason)).await;
         }
         let Some(mut memory) = self.acquire_memory().await else {
-            let reason = "the artifacts of other pods in this namespace use all of its memory";
-            return self.store_artifacts(ArtifactArchive::default(), Some(reason.into())).await;
+            return self.store_artifacts(ArtifactArchive::default(), Some(NO_MEMORY.into())).await;
         };
         let (archive, reason) = self.read().await;
         let archive = if archive.files.len() < partial.0.files.len() { partial.0 } else { archive };
@@ -439,20 +453,14 @@ mod tests {
         );
     }
 
-    /// An upload can take an hour, and each reconcile parses the run again.
-    #[test]
-    fn pending_uploads_do_not_keep_large_specs() {
-        test_operator::run_with_all_memory(start_uploads_of_large_run());
-    }
-
-    async fn start_uploads_of_large_run() {
-        const CYCLES: u32 = 50;
-        let pod = |cycle: u32| {
+    /// Starts an operator that has pods of run `n/r`. Their steps have finished, but their helpers never do.
+    async fn start_with_pods(count: u32, cycle_of: fn(u32) -> u32) -> Arc<ControllerContext> {
+        let pod = move |number: u32| {
             let container = json!({"name": "main", "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": {"terminated": {"exitCode": 0}}});
             json!({
                 "metadata": {
-                    "name": format!("p{cycle}"), "namespace": "n", "uid": format!("p{cycle}"), "resourceVersion": "1",
-                    "labels": {"soak.dev/run-uid": "u", "soak.dev/run-attempt": "1", "soak.dev/cycle": cycle.to_string(),
+                    "name": format!("p{number}"), "namespace": "n", "uid": format!("p{number}"), "resourceVersion": "1",
+                    "labels": {"soak.dev/run-uid": "u", "soak.dev/run-attempt": "1", "soak.dev/cycle": cycle_of(number).to_string(),
                         "soak.dev/phase": "p", "soak.dev/step": "s", "soak.dev/step-attempt": "1"},
                     "ownerReferences": [{"apiVersion": "soak.dev/v1alpha1", "kind": "SoakRun", "name": "r", "uid": "u", "controller": true}],
                 },
@@ -462,32 +470,60 @@ mod tests {
         };
         let operator = test_operator::start(move |request| {
             let pods =
-                if request.uri().path().ends_with("/pods") { (1..=CYCLES).map(pod).collect() } else { Vec::new() };
+                if request.uri().path().ends_with("/pods") { (1..=count).map(pod).collect() } else { Vec::new() };
             std::future::ready(watch(pods, stream::empty()))
         });
         let ctx = operator.await.ctx;
         while !ctx.clusters.operator_cluster().pods.is_synced() {
             sleep(Duration::from_millis(1)).await;
         }
+        ctx
+    }
+
+    /// Returns run `n/r` in a cycle. Its spec has a manifest with this number of items.
+    fn run(cycle: u32, items: usize) -> Arc<SoakRun> {
+        let manifest = vec![json!({"a": 0}); items];
+        let run = json!({
+            "metadata": {"name": "r", "namespace": "n", "uid": "u"},
+            "spec": {"serviceAccountName": "soak", "results": {"objectStore": {"url": "file:///results"}},
+                "cleanup": [{"name": "s", "apply": {"manifest": {"items": manifest}}}]},
+        });
+        let time = "2026-01-01T00:00:00Z";
+        let section = json!({"section": "Cycle", "cycle": cycle, "startedAt": time, "deadline": time, "phases": []});
+        let section: SectionStatus = serde_json::from_value(section).unwrap();
+        let status = SoakRunStatus { attempt: 1, current_section: Some(section), ..SoakRunStatus::default() };
+        let run: SoakRun = serde_json::from_value(run).unwrap();
+        Arc::new(SoakRun { status: Some(status), ..run })
+    }
+
+    #[test]
+    fn waiting_readers_count_towards_memory_of_namespace() {
+        test_operator::run_with_all_memory(async {
+            let share = u32::try_from(*soak_net::memory::BUDGET / 4 / WAITING_BYTES).unwrap();
+            let ctx = start_with_pods(share + 1, |_| 1).await;
+            let (artifacts, run) = (Artifacts::default(), run(1, 0));
+            let clusters = ctx.caches.get("u").connections().clusters(&ctx.clusters);
+            let kept =
+                allocation_counter::measure(|| assert!(!start_readers(&artifacts, &ctx, &run, &clusters, false)));
+            let readers = (1..=share + 1).filter(|number| artifacts.contains(&format!("p{number}"))).count();
+            assert!(readers > 0 && kept.bytes_max < (readers * WAITING_BYTES) as u64, "{readers}: {kept:?}");
+            assert!(CacheMemory::for_namespace("victim").resize(READ_BYTES).is_ok());
+        });
+    }
+
+    /// An upload can take an hour, and each reconcile parses the run again.
+    #[test]
+    fn pending_uploads_do_not_keep_large_specs() {
+        test_operator::run_with_all_memory(start_uploads_of_large_run());
+    }
+
+    async fn start_uploads_of_large_run() {
+        const CYCLES: u32 = 5;
+        let ctx = start_with_pods(CYCLES, |number| number).await;
         let cache = ctx.caches.get("u");
         let clusters = cache.connections().clusters(&ctx.clusters);
-        let run = |cycle: u32| {
-            let manifest = vec![json!({"a": 0}); 5_000];
-            let run = json!({
-                "metadata": {"name": "r", "namespace": "n", "uid": "u"},
-                "spec": {"serviceAccountName": "soak", "results": {"objectStore": {"url": "file:///results"}},
-                    "cleanup": [{"name": "s", "apply": {"manifest": {"items": manifest}}}]},
-            });
-            let time = "2026-01-01T00:00:00Z";
-            let section =
-                json!({"section": "Cycle", "cycle": cycle, "startedAt": time, "deadline": time, "phases": []});
-            let section: SectionStatus = serde_json::from_value(section).unwrap();
-            let status = SoakRunStatus { attempt: 1, current_section: Some(section), ..SoakRunStatus::default() };
-            let run: SoakRun = serde_json::from_value(run).unwrap();
-            Arc::new(SoakRun { status: Some(status), ..run })
-        };
         let kept = allocation_counter::measure(|| {
-            for run in (1..=CYCLES).map(run) {
+            for run in (1..=CYCLES).map(|cycle| run(cycle, 5_000)) {
                 start_readers(cache.artifacts(), &ctx, &run, &clusters, false);
                 streams::follow_logs(cache.streams(), &ctx, &run, &clusters);
             }

@@ -18,7 +18,6 @@ use soak_actions::steps::{self, ContainerLog};
 use soak_api::{SoakRun, records::LogTail};
 use soak_net::{
     cluster::{Cluster, connections::RunClusters, error::ApiFailure},
-    memory::CacheMemory,
     results::StoreError,
 };
 
@@ -46,25 +45,23 @@ pub fn follow_logs(streams: &LogStreams, ctx: &Arc<ControllerContext>, run: &Soa
     }
     streams.remove_stored(run);
     for (cluster, pod, of) in uploads::section_pods(run, clusters) {
-        if !pod.has_started() || streams.contains(&pod.name) {
+        if !pod.has_started() {
             continue;
         }
-        let mut memory = CacheMemory::for_namespace(run.metadata.namespace.as_deref().unwrap_or_default());
-        if memory.resize(LOG_BYTES).is_err() {
-            return;
-        }
         let file = logs::file_name(uploads::record_part(&of), &of.phase, &of.step, of.attempt);
-        streams.start(&pod.name, of, |handle| {
+        let started = streams.start((&pod.namespace, &pod.name), of, LOG_BYTES, |handle| {
             let follower = LogFollower {
                 context: UploadContext::new(ctx, run),
                 cluster: cluster.clone(),
                 pod: pod.name.clone(),
                 file,
                 handle,
-                _memory: memory,
             };
             follower.follow()
         });
+        if started.is_err() {
+            return;
+        }
     }
 }
 
@@ -74,7 +71,6 @@ struct LogFollower {
     pod: String,
     file: String,
     handle: UploadHandle<LogTail>,
-    _memory: CacheMemory,
 }
 
 impl LogFollower {

@@ -30,6 +30,7 @@ use soak_net::{
         pod_summary::{PodSummary, StepAttemptKey},
     },
     fair,
+    memory::{CacheMemory, OutOfMemory},
     results::{ObjectStoreClient, RecordPart, StoreError},
 };
 
@@ -39,6 +40,9 @@ const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// Time after which an upload is given up. A run waits equally long for its records.
 const UPLOAD_TIMEOUT: Duration = Duration::from_hours(1);
+
+/// Memory for the result of an upload, in bytes. The result exists until the record of its section is stored.
+const RESULT_BYTES: usize = 32 << 10;
 
 /// Progress of an upload.
 #[derive(Clone, Debug)]
@@ -55,6 +59,7 @@ pub enum Progress<T> {
 pub struct UploadHandle<T> {
     progress: watch::Sender<Progress<T>>,
     retry: Arc<Notify>,
+    _memory: CacheMemory,
 }
 
 /// Data that can be uploaded.
@@ -69,6 +74,7 @@ struct Upload<T> {
     progress: watch::Receiver<Progress<T>>,
     /// Ends the delay before the next try.
     retry: Arc<Notify>,
+    _memory: CacheMemory,
 }
 
 impl<T> Drop for Upload<T> {
@@ -108,17 +114,35 @@ impl<T: Clone> Uploads<T> {
         current.map(|(pod, _)| pod.clone()).collect()
     }
 
-    /// Starts an upload, unless the pod already has one. Must be called inside a Tokio runtime.
-    pub fn start<F>(&self, pod: &str, of: StepAttemptKey, work: impl FnOnce(UploadHandle<T>) -> F)
+    /// Starts an upload whose task needs `bytes` of memory, unless the pod already has one. Must be called inside a Tokio runtime.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the namespace has no memory left. The API server of a tenant can report any number of pods.
+    pub fn start<F>(
+        &self,
+        (namespace, pod): (&str, &str),
+        of: StepAttemptKey,
+        bytes: usize,
+        work: impl FnOnce(UploadHandle<T>) -> F,
+    ) -> Result<(), OutOfMemory>
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.0.lock().entry(pod.to_owned()).or_insert_with(|| {
-            let (sender, progress) = watch::channel(Progress::Reading);
-            let retry = Arc::new(Notify::new());
-            let handle = UploadHandle { progress: sender, retry: retry.clone() };
-            Upload { step_attempt: of, task: fair::spawn(work(handle)), progress, retry }
-        });
+        let mut uploads = self.0.lock();
+        if uploads.contains_key(pod) {
+            return Ok(());
+        }
+        let [mut task_memory, mut result_memory] = [namespace; 2].map(CacheMemory::for_namespace);
+        task_memory.resize(bytes)?;
+        result_memory.resize(RESULT_BYTES)?;
+        let (sender, progress) = watch::channel(Progress::Reading);
+        let retry = Arc::new(Notify::new());
+        // Boxed, because a finished task keeps the space of its future.
+        let work = Box::pin(work(UploadHandle { progress: sender, retry: retry.clone(), _memory: task_memory }));
+        let task = fair::spawn(work);
+        uploads.insert(pod.to_owned(), Upload { step_attempt: of, task, progress, retry, _memory: result_memory });
+        Ok(())
     }
 
     /// Returns the data that was read from a pod, and whether it was uploaded. Returns `None` if the pod has no upload
@@ -327,11 +351,17 @@ mod tests {
         };
         let record = |cycle| RecordRef { section: SectionKind::Cycle, cycle };
         let source = store.clone();
-        uploads.start("pod", of(1), |handle| async move { drop(upload_with_retries(&handle, 7, &source).await) });
-        uploads.start("reads", of(2), |handle| async move {
-            let _handle = handle;
-            std::future::pending::<()>().await;
-        });
+        uploads
+            .start(("uploads", "pod"), of(1), 0, |handle| async move {
+                drop(upload_with_retries(&handle, 7, &source).await);
+            })
+            .unwrap();
+        uploads
+            .start(("uploads", "reads"), of(2), 0, |handle| async move {
+                let _handle = handle;
+                std::future::pending::<()>().await;
+            })
+            .unwrap();
         let (short, long) = (Duration::from_millis(50), Duration::from_secs(20));
         assert!(uploads.wait_until_stored(1, record(3), short).await.is_ok(), "the section has no uploads");
         assert!(

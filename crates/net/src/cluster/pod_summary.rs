@@ -386,7 +386,7 @@ type Map = std::collections::BTreeMap<String, String>;
 /// more than 63 characters.
 fn parse_step_attempt(labels: &Map, annotations: &Map) -> Option<StepAttemptKey> {
     let number = |name: &str| labels.get(name)?.parse().ok();
-    let phase = labels.get(label::PHASE)?.clone();
+    let phase = truncate(Some(labels.get(label::PHASE)?.clone()), MAX_TEXT);
     let section = match phase.as_str() {
         "setup" => SectionKind::Setup,
         "cleanup" => SectionKind::Cleanup,
