@@ -26,6 +26,10 @@ const DELETION_TIMEOUT: TimeDelta = TimeDelta::minutes(2);
 const UNREACHABLE_TIMEOUT: TimeDelta = TimeDelta::minutes(15);
 /// Time that a finished run waits for its pods on other clusters. The garbage collector does not delete them.
 const POD_DELETION_TIMEOUT: TimeDelta = TimeDelta::minutes(10);
+/// Maximum number of pods whose deletion one decision requests. The API server of a tenant can report thousands.
+const MAX_POD_DELETIONS: usize = 256;
+/// Maximum length of the API version, kind, namespace and name of a tracked object together, as JSON.
+const MAX_REFERENCE_BYTES: usize = 1_024;
 
 /// Requests the deletion of tracked objects whose scope has ended. Returns whether all of them are deleted.
 pub(super) fn delete_tracked(scopes: &[DeleteAfter], status: &mut SoakRunStatus, context: &mut Context<'_>) -> bool {
@@ -139,6 +143,12 @@ pub(super) fn tracked_object(
         return Ok(None);
     }
     let reference = render_json(&reference, scope).map_err(|error| format!("{}: {error}", step_plan.field))?;
+    if reference.to_string().len() > MAX_REFERENCE_BYTES {
+        let field = &step_plan.field;
+        return Err(format!(
+            "{field}: apiVersion, kind, namespace and name must have at most {MAX_REFERENCE_BYTES} bytes"
+        ));
+    }
     let field = |field: &str| reference.get(field).and_then(Value::as_str).map(str::to_owned);
     let name = field("name")
         .or_else(|| named_by_attempt.then(generated_name))
@@ -165,6 +175,7 @@ pub(super) fn delete_obsolete_pods(status: &SoakRunStatus, context: &mut Context
     let deletions: Vec<Effect> = pods
         .iter()
         .filter(|pod| !pod.deleting && !is_needed(status, pod.key.as_ref(), pod.terminated))
+        .take(MAX_POD_DELETIONS)
         .map(|pod| Effect::DeletePod { name: pod.name.clone(), uid: pod.uid.clone(), cluster: pod.cluster.clone() })
         .collect();
     for effect in deletions {

@@ -22,7 +22,7 @@ use soak_api::{
     Duration, Phase, SoakRunSpec, Step,
     fields::UnknownField,
     limits::tree_bytes,
-    monitor::Monitor,
+    monitor::{MAX_MONITORS, Monitor},
     object_store::DEFAULT_MAX_PENDING_RECORDS,
     phase::Retry,
     soakrun::{FailurePolicy, Retention},
@@ -201,7 +201,7 @@ impl Plan {
             cleanup_timeout,
             hold_on_failure,
             failure_policy,
-            failure_rules,
+            failure_rules: _,
             clusters: _,
             roles: _,
             role_swap_policy: _,
@@ -231,12 +231,8 @@ impl Plan {
         let (steps, copied_bytes) = for_each::measure(spec, &parameters)?;
         check_step_count(injections.len() + steps)?;
         let mut clusters = ClusterPlans::parse(spec)?;
-        let rules = FailureRules::parse(failure_rules)?;
-        let mut names = references::KnownNames::new(&parameters, Some((&clusters, monitors)), &rules);
-        let of_monitors = monitors.iter().flat_map(|it| it.value.iter().chain(it.alerts.iter().map(|rule| &rule.when)));
-        for source in failure_rules.iter().map(|rule| &rule.when).chain(of_monitors) {
-            names.count_expression(source, "spec")?;
-        }
+        let mut names = references::KnownNames::new(&parameters, Some((&clusters, monitors)), spec)?;
+        let rules = names.rules.clone();
         let setup = parse_section(SETUP, setup, "spec.setup", false, &mut names)?;
         let mut phases = parse_phases(phases, &mut names)?;
         injections::add(injections, &mut phases, &names)?;
@@ -326,8 +322,8 @@ impl Plan {
 /// Checks the steps, monitors and notifications of a template, whose runs can add other fields, such as clusters. `parameters` contains the names of all
 /// parameters.
 pub(super) fn check_template(spec: &SoakRunSpec, parameters: &BTreeMap<String, String>) -> Result<(), PlanError> {
-    let rules = FailureRules::parse(&spec.failure_rules)?;
-    let mut names = references::KnownNames::new(parameters, None, &rules);
+    check_step_count(steps_with_paths(spec).map(|(step, _)| step.parallel.len().max(1)).sum())?;
+    let mut names = references::KnownNames::new(parameters, None, spec)?;
     parse_section(SETUP, &spec.setup, "spec.setup", false, &mut names)?;
     parse_phases(&spec.phases, &mut names)?;
     parse_section(CLEANUP, &spec.cleanup, "spec.cleanup", true, &mut names)?;
@@ -476,6 +472,9 @@ fn parse_phase(phase: &Phase, path: &str, names: &mut references::KnownNames) ->
 }
 
 fn parse_monitors(monitors: &[Monitor], names: &references::KnownNames) -> Result<Vec<MonitorPlan>, PlanError> {
+    if monitors.len() > MAX_MONITORS as usize {
+        return Err(PlanError::new("spec.monitors", format!("must have at most {MAX_MONITORS} items")));
+    }
     let monitors = crate::monitor::parse(monitors)?;
     for (index, MonitorPlan { source, .. }) in monitors.iter().enumerate() {
         names.check_json_references(&source.fields(), &format!("spec.monitors[{index}].{}", source.kind()))?;

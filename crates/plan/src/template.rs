@@ -23,7 +23,7 @@ use soak_api::{
 /// Maximum length of a condition's message in bytes.
 const MAX_MESSAGE_BYTES: usize = 1_024;
 
-/// Maximum total length of the expressions that are evaluated when a run is created from a template.
+/// Maximum total length of the expressions that are evaluated when a run is created from a template, with their results.
 const MAX_EXPRESSION_BYTES: usize = 64 << 10;
 
 /// Fields that only runs can set, because they identify the run or can change while it is active.
@@ -195,14 +195,15 @@ fn replace_constants(
     let mut spec = Value::Object(std::mem::take(fields));
     let mut bytes = 0;
     replace_run_constants(&mut spec, path, |type_, text, path| {
-        bytes += text.len();
+        let value = replace(type_, text, path)?;
+        bytes += text.len() + value.as_str().map_or(0, str::len);
         if bytes > enforced(MAX_EXPRESSION_BYTES) {
             let problem = format!(
-                "the expressions in numbers, durations and names must have at most {MAX_EXPRESSION_BYTES} bytes"
+                "the expressions in numbers, durations and names must have at most {MAX_EXPRESSION_BYTES} bytes, including their results"
             );
             return Err(PlanError::new(path, problem));
         }
-        replace(type_, text, path)
+        Ok(value)
     })?;
     if let Value::Object(replaced) = spec {
         *fields = replaced;

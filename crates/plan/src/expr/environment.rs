@@ -18,6 +18,8 @@ use super::{MAX_OUTPUT_BYTES, meter, output::to_json, quantity, readiness::is_re
 
 /// Maximum memory of a compiled regular expression in bytes.
 const REGEX_BYTES: usize = 256 * 1024;
+/// Maximum length of a regular expression in bytes. Each class such as `\w` takes kilobytes before [`REGEX_BYTES`] applies.
+const MAX_PATTERN_BYTES: usize = 1_024;
 /// Maximum length of the string that `indexOf` and `lastIndexOf` search for. They compare it at every position.
 const MAX_NEEDLE_BYTES: usize = 256;
 
@@ -104,7 +106,7 @@ fn check_size(function: &str, bytes: usize) -> Result<(), ExecutionError> {
     if bytes > MAX_OUTPUT_BYTES {
         Err(function_error(function, format!("the result is larger than {MAX_OUTPUT_BYTES} bytes")))
     } else {
-        Ok(())
+        meter::allocate(bytes)
     }
 }
 
@@ -160,6 +162,9 @@ fn split<'b, 'v>(arguments: Arguments<'b, 'v>) -> FunctionResult<'b, 'v> {
 }
 
 fn compile_regex(function: &str, pattern: &str) -> Result<Regex, ExecutionError> {
+    if pattern.len() > MAX_PATTERN_BYTES {
+        return Err(function_error(function, format!("the pattern must have at most {MAX_PATTERN_BYTES} bytes")));
+    }
     meter::spend(meter::REGEX_COST)?;
     RegexBuilder::new(pattern).size_limit(REGEX_BYTES).dfa_size_limit(REGEX_BYTES).build().map_err(|error| {
         function_error(

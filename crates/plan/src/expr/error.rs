@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{MAX_DEPTH, MAX_LOOPS, MAX_OUTPUT_BYTES, MAX_SOURCE_BYTES};
+use super::{MAX_DEPTH, MAX_LOOPS, MAX_OUTPUT_BYTES, MAX_SOURCE_BYTES, MAX_TOTAL_SOURCE_BYTES};
 
 /// Maximum number of characters of an expression or a value that an error quotes.
 const MAX_QUOTED_CHARS: usize = 80;
@@ -19,6 +19,9 @@ pub enum ExprError {
         "the expression must have at most {MAX_SOURCE_BYTES} bytes, but has {bytes}; shorten it, or split it into several conditions"
     )]
     TooLong { bytes: usize },
+    /// The expressions of a string are longer than [`MAX_TOTAL_SOURCE_BYTES`].
+    #[error("all expressions of a string together must have at most {MAX_TOTAL_SOURCE_BYTES} bytes")]
+    TooManyExpressions,
     /// The expression is nested deeper than [`MAX_DEPTH`].
     #[error(
         "`{expression}` is nested deeper than {MAX_DEPTH} levels; split it, or use join() on a list to concatenate many strings"

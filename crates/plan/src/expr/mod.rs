@@ -45,6 +45,8 @@ pub use variables::{Reference, VariableNames};
 
 /// Maximum length of an expression in bytes.
 pub const MAX_SOURCE_BYTES: usize = 4_096;
+/// Maximum total length of expressions that are in memory together, such as those of a string or a run, in bytes.
+pub const MAX_TOTAL_SOURCE_BYTES: usize = 64 << 10;
 /// Maximum nesting of brackets, operators, selections and calls.
 pub const MAX_DEPTH: usize = 32;
 /// Maximum nesting of loops (all, exists, map, filter and others).

@@ -5,7 +5,7 @@ use std::{fmt::Write as _, sync::Arc};
 use serde_json::{Map, Value as Json};
 
 use super::{
-    ExprError, Expression, MAX_OUTPUT_BYTES, MAX_VALUE_DEPTH, Reference, Scope, VariableNames,
+    ExprError, Expression, MAX_OUTPUT_BYTES, MAX_TOTAL_SOURCE_BYTES, MAX_VALUE_DEPTH, Reference, Scope, VariableNames,
     error::{Quoted, SourceLocation},
     scan::{ScanEnd, scan},
 };
@@ -31,7 +31,7 @@ impl Template {
     pub fn parse(source: &str, variables: &VariableNames) -> Result<Self, ExprError> {
         let mut parts = Vec::new();
         let mut text = String::new();
-        let mut rest = source;
+        let (mut rest, mut expression_bytes) = (source, 0);
         while let Some(at) = rest.find('$') {
             text.push_str(&rest[..at]);
             rest = &rest[at..];
@@ -43,6 +43,10 @@ impl Template {
                     let location = SourceLocation::after(&source[..source.len() - rest.len()]);
                     return Err(ExprError::Unclosed { template: Quoted::new(source), location });
                 };
+                expression_bytes += end + "${}".len();
+                if expression_bytes > MAX_TOTAL_SOURCE_BYTES {
+                    return Err(ExprError::TooManyExpressions);
+                }
                 if !text.is_empty() {
                     parts.push(Part::Text(std::mem::take(&mut text)));
                 }
@@ -184,7 +188,9 @@ impl Renderer<'_> {
                 for (key, field) in fields {
                     let field = self.render(field, depth)?;
                     let key = if key.contains("${") {
-                        Template::parse(key, self.variables)?.render(self.scope)?
+                        let text = Template::parse(key, self.variables)?.render(self.scope)?;
+                        self.consume(key, &text.as_str().into())?;
+                        text
                     } else {
                         key.clone()
                     };

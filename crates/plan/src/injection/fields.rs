@@ -93,7 +93,7 @@ pub fn patched_fields(
     Ok(journal_fields(before, after, &touched))
 }
 
-/// Returns the number of fields without further fields in a value, and the total length of their paths.
+/// Returns the number of fields without further fields in a value, and the total length of the paths of all fields.
 fn count_fields(value: &Value, path_bytes: usize) -> (usize, usize) {
     let add = |(fields, bytes): (usize, usize), (name_bytes, value): (usize, &Value)| {
         let (more_fields, more_bytes) = count_fields(value, path_bytes + name_bytes + 1);
@@ -101,9 +101,11 @@ fn count_fields(value: &Value, path_bytes: usize) -> (usize, usize) {
     };
     match value {
         Value::Object(fields) if !fields.is_empty() => {
-            fields.iter().map(|(name, value)| (name.len(), value)).fold((0, 0), add)
+            fields.iter().map(|(name, value)| (name.len(), value)).fold((0, path_bytes), add)
         }
-        Value::Array(items) if !items.is_empty() => items.iter().map(|item| (0, item)).fold((0, 0), add),
+        Value::Array(items) if !items.is_empty() => {
+            items.iter().map(|item| (item["name"].as_str().map_or(0, str::len), item)).fold((0, path_bytes), add)
+        }
         _ => (1, path_bytes),
     }
 }

@@ -17,6 +17,8 @@ use soak_api::{
 
 /// Metric that stands for one check per phase.
 const ALL_PHASES: &str = "phases.*";
+/// Maximum length of the name of a metric in bytes.
+const MAX_METRIC_BYTES: usize = 200;
 
 /// Origin of the samples of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -132,6 +134,10 @@ impl Metrics<'_> {
 
     /// Returns the metric with a name, or why it doesn't exist.
     fn find(self, name: &str) -> Result<MetricPlan, String> {
+        // The schema doesn't apply to templates, and `phases.*` repeats the name for each phase.
+        if name.len() > MAX_METRIC_BYTES {
+            return Err(format!("must have at most {MAX_METRIC_BYTES} bytes"));
+        }
         let parts: Vec<&str> = name.splitn(3, '.').collect();
         let output = name.strip_prefix("steps.").and_then(|rest| rest.rsplit_once(".outputs."));
         let monitor = |name| find_named("monitor", name, self.monitors.iter(), |it| &it.name);

@@ -10,17 +10,17 @@ use serde_json::Value;
 use super::{
     super::{
         FailureRules,
-        expr::{Condition, Expression, Reference, Scope, Template, VariableNames},
+        expr::{Condition, Expression, MAX_TOTAL_SOURCE_BYTES, Quoted, Reference, Scope, Template, VariableNames},
     },
     ClusterPlans, PlanError, base_variables,
     for_each::{self, Item},
     notifications::NOTIFICATION_FIELDS,
     step::AssertionPlan,
 };
-use soak_api::{limits::enforced, monitor::Monitor, phase::ForEach, soakrun::Parameter, step::Assertion};
+use soak_api::{SoakRunSpec, limits::enforced, monitor::Monitor, phase::ForEach, soakrun::Parameter, step::Assertion};
 
-/// Maximum total length of the expressions of a run in bytes. They stay in memory as long as the run is active.
-const MAX_EXPRESSION_BYTES: usize = 64 << 10;
+/// Maximum length of a name in bytes. The schema of runs allows less, but it doesn't apply to templates.
+const MAX_NAME_BYTES: usize = 253;
 
 /// Maximum number of parameters. Resolving one can take a nested call for each of them.
 const MAX_PARAMETERS: usize = 64;
@@ -64,7 +64,7 @@ pub(super) struct KnownNames<'a> {
     /// Unset for templates, because their runs can define clusters and monitors.
     clusters: Option<&'a ClusterPlans>,
     monitors: Option<&'a [Monitor]>,
-    pub(super) rules: &'a FailureRules,
+    pub(super) rules: FailureRules,
     steps: BTreeSet<String>,
     phases: BTreeSet<String>,
     /// Limits of the `list` steps that were parsed so far, by their names.
@@ -76,24 +76,31 @@ pub(super) struct KnownNames<'a> {
 }
 
 impl<'a> KnownNames<'a> {
+    /// Parses the failure rules of a spec, and counts their expressions and those of the monitors.
     pub(super) fn new(
         parameters: &'a BTreeMap<String, String>,
         targets: Option<(&'a ClusterPlans, &'a [Monitor])>,
-        rules: &'a FailureRules,
-    ) -> Self {
+        spec: &SoakRunSpec,
+    ) -> Result<Self, PlanError> {
         let (steps, phases) = (BTreeSet::new(), BTreeSet::new());
         let (clusters, monitors) = targets.unzip();
-        Self {
+        let names = Self {
             parameters,
             clusters,
             monitors,
-            rules,
+            rules: FailureRules::default(),
             steps,
             phases,
             lists: BTreeMap::new(),
             has_item: false,
             expression_bytes: Cell::default(),
+        };
+        let of_monitors =
+            spec.monitors.iter().flat_map(|it| it.value.iter().chain(it.alerts.iter().map(|rule| &rule.when)));
+        for source in spec.failure_rules.iter().map(|rule| &rule.when).chain(of_monitors) {
+            names.count_expression(source, "spec")?;
         }
+        Ok(Self { rules: FailureRules::parse(&spec.failure_rules)?, ..names })
     }
 
     pub(super) fn expression_bytes(&self) -> usize {
@@ -107,10 +114,10 @@ impl<'a> KnownNames<'a> {
     /// Returns an error if all expressions together are too long.
     pub(super) fn count_expression(&self, source: &str, path: &str) -> Result<(), PlanError> {
         self.expression_bytes.set(self.expression_bytes.get() + source.len());
-        if self.expression_bytes.get() <= enforced(MAX_EXPRESSION_BYTES) {
+        if self.expression_bytes.get() <= enforced(MAX_TOTAL_SOURCE_BYTES) {
             return Ok(());
         }
-        let problem = format!("all expressions of a run together must have at most {MAX_EXPRESSION_BYTES} bytes");
+        let problem = format!("all expressions of a run together must have at most {MAX_TOTAL_SOURCE_BYTES} bytes");
         Err(PlanError::new(path, problem))
     }
 
@@ -215,9 +222,9 @@ impl<'a> KnownNames<'a> {
                 .iter()
                 .enumerate()
                 .try_for_each(|(index, item)| self.check_json_references(item, &format!("{path}[{index}]"))),
-            Value::Object(fields) => {
-                fields.iter().try_for_each(|(name, field)| self.check_json_references(field, &format!("{path}.{name}")))
-            }
+            Value::Object(fields) => fields.iter().try_for_each(|(name, field)| {
+                self.check_json_references(field, &format!("{path}.{}", Quoted::new(name)))
+            }),
             _ => Ok(()),
         }
     }
@@ -304,9 +311,11 @@ fn resolve_parameter(
         return Err(PlanError::new(path, format!("parameters have a circular reference: {}", names.join(" -> "))));
     }
     let value = if text.contains("${") {
-        let template = Template::parse(text, &VariableNames::new(["params"]))
-            .map_err(|error| PlanError::expression(&path, &error))?;
-        let needed: BTreeSet<String> = template.references().filter_map(|it| it.field.map(str::to_owned)).collect();
+        // Parsed twice, because otherwise all parameters of a chain would be in memory together.
+        let parse = || {
+            Template::parse(text, &VariableNames::new(["params"])).map_err(|error| PlanError::expression(&path, &error))
+        };
+        let needed: BTreeSet<String> = parse()?.references().filter_map(|it| it.field.map(str::to_owned)).collect();
         stack.push(name.to_owned());
         for needed in &needed {
             resolve_parameter(needed, declared, resolved, stack)?;
@@ -314,7 +323,7 @@ fn resolve_parameter(
         stack.pop();
         let mut scope = Scope::new();
         scope.set("params", serde_json::to_value(&*resolved).unwrap_or_default());
-        template.render(&scope).map_err(|error| PlanError::expression(&path, &error))?
+        parse()?.render(&scope).map_err(|error| PlanError::expression(&path, &error))?
     } else {
         (*text).to_owned()
     };
@@ -326,10 +335,13 @@ fn resolve_parameter(
     Ok(())
 }
 
-/// Returns an error if a name is not unique. Parsing doesn't rely on the same check in the schema.
+/// Returns an error if a name is too long or not unique. Parsing doesn't rely on the same checks in the schema.
 pub(super) fn check_unique<'n>(path: &str, names: impl Iterator<Item = &'n str>) -> Result<(), PlanError> {
     let mut seen = BTreeSet::new();
     for name in names {
+        if name.len() > MAX_NAME_BYTES {
+            return Err(PlanError::new(path, format!("names must have at most {MAX_NAME_BYTES} bytes")));
+        }
         if !seen.insert(name) {
             return Err(PlanError::new(path, format!("the name {name} must be unique")));
         }
