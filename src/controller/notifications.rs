@@ -24,6 +24,7 @@ use soak_api::{
     text,
 };
 use soak_net::{
+    memory,
     request::{self, Request, RequestFailure},
     results::{RecordPart, StoreError},
 };
@@ -143,6 +144,7 @@ async fn try_send(
             ("application/json", body)
         }
     };
+    memory::reserve_for_request(&body).map_err(|error| SendFailure::new(reason::OUT_OF_MEMORY, error.to_string()))?;
     let request = create_request(ctx, run, spec, content_type, &body).await?;
     let response = request::send(&request, &ctx.step_settings.networks).await?;
     let status = response["status"].as_u64().unwrap_or_default();

@@ -3,7 +3,7 @@
 
 use std::{
     panic::AssertUnwindSafe,
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
@@ -25,12 +25,12 @@ use super::{
     records, redaction,
 };
 use soak_actions::steps::{self, DeleteResult};
-use soak_api::{SoakRun, status::TrackedObject, step::StartBehavior};
+use soak_api::{SoakRun, SoakRunStatus, status::TrackedObject, step::StartBehavior};
 use soak_net::{
     cluster::{Cluster, error::ApiFailure},
     fair::{self, FairPermit},
 };
-use soak_plan::{Effect, Plan, StepKey, StepObservation, object_key};
+use soak_plan::{Effect, Plan, StepKey, StepObservation, expr::Scope, object_key};
 
 /// Maximum age of a stored intent when its step starts. Another replica that becomes the leader gives up an intent
 /// without objects after [`UNKNOWN_CHECK_DELAY`]. A process that was suspended in the meantime must not start the step
@@ -48,6 +48,17 @@ pub struct TaskContext {
     pub run: Arc<SoakRun>,
     /// Time at which this reconcile sent its last write of the run, or `None` if it has not written the run.
     pub written_at: Option<Instant>,
+    /// Variables of the current section. The tasks of a decision share them, because there can be hundreds of tasks.
+    scope: Arc<OnceLock<Scope>>,
+}
+
+impl TaskContext {
+    /// Returns the status of the run and the variables of a step, or `None` if the run has no status.
+    fn step_scope(&self, key: &StepKey) -> Option<(&SoakRunStatus, Scope)> {
+        let status = self.run.status.as_ref()?;
+        let section = self.scope.get_or_init(|| soak_plan::scope(&self.plan, &self.run, status));
+        Some((status, soak_plan::step_scope(&self.plan, key, section).into_owned()))
+    }
 }
 
 /// Starts the tasks that are not running yet, and waits for them for a short time. Returns whether tasks were started
@@ -62,6 +73,7 @@ pub async fn perform(
     effects: Vec<Effect>,
 ) -> bool {
     let mut started: Vec<JoinHandle<()>> = Vec::new();
+    let scope = Arc::new(OnceLock::new());
     for effect in effects {
         let Some(task) = task_for(&effect, run, cache) else { continue };
         if !cache.try_start(&task) {
@@ -72,6 +84,7 @@ pub async fn perform(
             plan: plan.clone(),
             run: run.clone(),
             written_at,
+            scope: scope.clone(),
         });
         // A run never waits for the receiver of its notifications.
         let is_awaited = !matches!(task, Task::Notify(_));
@@ -154,11 +167,10 @@ async fn run_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, effect:
         }
         Effect::StartStep(key) | Effect::ObserveStep(key) => run_step_task(task_ctx, cache, task, key).await,
         Effect::StopStep(key) => {
-            let (identity, status) = (run_identity(run), run.status.clone().unwrap_or_default());
-            let scope = soak_plan::scope(plan, run, &status);
-            let scope = soak_plan::step_scope(plan, &key, &scope);
+            let identity = run_identity(run);
+            let Some((status, scope)) = task_ctx.step_scope(&key) else { return TaskResult::Retry };
             let clusters = cache.connections().clusters(&ctx.clusters);
-            let Some(context) = step_context(ctx, plan, &status, &identity, &clusters, &key, &scope) else {
+            let Some(context) = step_context(ctx, plan, status, &identity, &clusters, &key, &scope) else {
                 return TaskResult::Retry;
             };
             match steps::stop(&context).await {
@@ -182,11 +194,10 @@ async fn run_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, effect:
 
 async fn run_step_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, key: StepKey) -> TaskResult {
     let TaskContext { ctx, plan, run, .. } = task_ctx;
-    let (identity, status) = (run_identity(run), run.status.clone().unwrap_or_default());
-    let scope = soak_plan::scope(plan, run, &status);
-    let scope = soak_plan::step_scope(plan, &key, &scope);
+    let identity = run_identity(run);
+    let Some((status, scope)) = task_ctx.step_scope(&key) else { return TaskResult::Retry };
     let clusters = cache.connections().clusters(&ctx.clusters);
-    let Some(context) = step_context(ctx, plan, &status, &identity, &clusters, &key, &scope) else {
+    let Some(context) = step_context(ctx, plan, status, &identity, &clusters, &key, &scope) else {
         if !matches!(task, Task::Start(_)) {
             return TaskResult::Retry;
         }
@@ -332,5 +343,43 @@ fn task_span(run: &SoakRun, effect: &Effect) -> tracing::Span {
             info_span!("step", namespace, run = name, cycle = key.cycle, phase = key.phase, step = key.step)
         }
         _ => info_span!("effect", namespace, run = name),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::stream;
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::controller::{observe::live_steps, test_operator};
+    use soak_plan::{Observations, Validation};
+
+    #[test]
+    fn waiting_steps_share_parameters() {
+        let _memory = test_operator::MEMORY.lock();
+        let step = |number| json!({"name": format!("s{number}"), "list": {"apiVersion": "v1", "kind": "Pod"}});
+        let steps = json!([{"name": "all", "parallel": (0..16).map(step).collect::<Value>()}]);
+        let run = json!({
+            "metadata": {"name": "r", "namespace": "n", "uid": "u", "finalizers": [soak_api::names::FINALIZER]},
+            "spec": {"serviceAccountName": "soak", "cycles": 1, "parameters": [{"name": "a", "value": "a".repeat(250_000)}],
+                "phases": [{"name": "p", "steps": steps}]},
+        });
+        let run: SoakRun = serde_json::from_value(run).unwrap();
+        let plan = Plan::parse(&run.spec).unwrap();
+        let observations = Observations { validation: Some(Validation::Accepted), ..Observations::default() };
+        let status = soak_engine::decide(Ok(&plan), &run, &observations, soak_net::clock::now()).status;
+        let keys = live_steps(&status);
+        let (plan, run) = (Ok(Arc::new(plan)), Arc::new(SoakRun { status: Some(status), ..run }));
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let endless = |_| std::future::ready(test_operator::watch(Vec::new(), stream::empty()));
+        let ctx = runtime.block_on(test_operator::start(endless)).ctx;
+        let (cache, memory) = (ctx.caches.get("u"), Arc::new(fair::FairSemaphore::new(1).empty_permit("n")));
+        let effects = keys.iter().cloned().map(Effect::StartStep).collect();
+        let kept = allocation_counter::measure(|| {
+            runtime.block_on(perform(&ctx, &plan, &run, &memory, None, &cache, effects));
+        });
+        assert_eq!(keys.iter().filter(|key| cache.is_busy(key)).count(), 16);
+        assert!(kept.bytes_current < 16 * 250_000, "{kept:?}");
     }
 }

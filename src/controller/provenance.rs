@@ -261,6 +261,7 @@ async fn selected_objects(
     let TaskContext { ctx, plan, run, .. } = task_ctx;
     let scope = soak_engine::monitor::scope(plan, run, attempt(task_ctx));
     let rendered = render_json(&json!(selection), &scope).map_err(|error| error.to_string())?;
+    soak_net::memory::reserve_for_request(&rendered).map_err(|error| error.to_string())?;
     let it: ResourceMonitor = serde_json::from_value(rendered).map_err(|error| error.to_string())?;
     check_names(&it)?;
     let identity = run_identity(run);
@@ -299,13 +300,12 @@ fn object_state(selection: &ResourceMonitor, object: &DynamicObject) -> ObjectSt
         if status.to_string().len() <= MAX_STATUS {
             return status.clone();
         }
-        let conditions = status["conditions"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .take(16)
-            .map(|it| json!({"type": it["type"], "status": it["status"], "reason": it["reason"]}));
-        json!({"phase": status["phase"], "conditions": conditions.collect::<Vec<_>>()})
+        let text = |value: &Value| value.as_str().map(truncate);
+        let conditions =
+            status["conditions"].as_array().into_iter().flatten().take(16).map(
+                |it| json!({"type": text(&it["type"]), "status": text(&it["status"]), "reason": text(&it["reason"])}),
+            );
+        json!({"phase": text(&status["phase"]), "conditions": conditions.collect::<Vec<_>>()})
     });
     ObjectState {
         kind: format!("{} {}", selection.api_version, selection.kind),
@@ -426,5 +426,14 @@ mod tests {
             let unchanged = template::restore_spec(&ctx, &changed_run(&new, new.clone()), &cache).await;
             assert!(matches!(unchanged, Ok(None)));
         }
+    }
+
+    #[test]
+    fn long_phase_and_conditions_are_truncated() {
+        let long = "a".repeat(100_000);
+        let object =
+            json!({"metadata": {}, "status": {"phase": long, "conditions": [{"type": long, "status": [long]}]}});
+        let state = object_state(&ResourceMonitor::default(), &serde_json::from_value(object).unwrap());
+        assert!(json!(state.status).to_string().len() < MAX_STATUS);
     }
 }

@@ -21,7 +21,7 @@ use tracing::warn;
 
 use super::{ControllerContext, observe::run_identity};
 use soak_actions::steps::RunIdentity;
-use soak_api::{SoakRun, SoakRunSpec, limits, records::digest, status::OutputValue};
+use soak_api::{SoakRun, SoakRunSpec, limits, records::digest, status::OutputValue, text};
 use soak_net::{cluster::object::is_path_segment, memory::CacheMemory};
 use soak_plan::StepObservation;
 
@@ -29,6 +29,8 @@ use soak_plan::StepObservation;
 const REDACTED: &str = "[redacted]";
 /// Minimum length of a redacted value. Shorter values, such as `true` or a port, also occur in other text.
 const MIN_LENGTH: usize = 6;
+/// Maximum length of the message of an observation, in bytes.
+const MAX_MESSAGE: usize = 4_096;
 /// Maximum number of Secrets whose values are redacted.
 const MAX_SECRETS: usize = 256;
 /// Maximum total length of these values, in bytes. The redactor stores each value in several encodings, and each of its
@@ -189,11 +191,10 @@ impl Redactor {
         }
     }
 
-    /// Replaces the values in an observation of a step.
+    /// Replaces the values in an observation of a step, and then shortens its message. A message can quote a megabyte from a server, and
+    /// the observations of all steps are in memory together.
     pub fn redact_observation(&self, seen: StepObservation) -> StepObservation {
-        if self.is_empty() {
-            return seen;
-        }
+        let clean = |message| text::cut(&self.redact(message), MAX_MESSAGE);
         match seen {
             StepObservation::Unknown
             | StepObservation::Searching
@@ -201,20 +202,19 @@ impl Redactor {
             | StepObservation::NotStarted
             | StepObservation::ResultUnknown => seen,
             StepObservation::Rejected { reason, message } => {
-                StepObservation::Rejected { reason, message: self.redact(message) }
+                StepObservation::Rejected { reason, message: clean(message) }
             }
             StepObservation::Pending { reason, message } => {
-                StepObservation::Pending { reason, message: self.redact(message) }
+                StepObservation::Pending { reason, message: clean(message) }
             }
-            StepObservation::Running { since, message } => {
-                StepObservation::Running { since, message: self.redact(message) }
-            }
+            StepObservation::Running { since, message } => StepObservation::Running { since, message: clean(message) },
             StepObservation::NotReady { since, message } => {
-                StepObservation::NotReady { since, message: self.redact(message) }
+                StepObservation::NotReady { since, message: clean(message) }
             }
             StepObservation::Finished(mut end) => {
                 if let Some(failure) = &mut end.failure {
-                    failure.message = self.redact(std::mem::take(&mut failure.message));
+                    failure.reason = text::cut(&failure.reason, text::REASON);
+                    failure.message = clean(std::mem::take(&mut failure.message));
                 }
                 for value in end.outputs.values_mut() {
                     if let OutputValue::Text(text) = value {
@@ -409,5 +409,14 @@ mod tests {
         }))
         .unwrap();
         assert_eq!(secret_names(&spec), ["key", "store", "volume", "whole"]);
+    }
+
+    #[test]
+    fn long_messages_of_observations_are_shortened() {
+        let long = "a".repeat(1 << 20);
+        let failed = StepObservation::Finished(soak_plan::StepResult::failed(&long, &long));
+        for observation in [failed, StepObservation::Running { since: None, message: long }] {
+            assert!(format!("{:?}", Redactor::default().redact_observation(observation)).len() < 2 * MAX_MESSAGE);
+        }
     }
 }

@@ -8,6 +8,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use serde_json::Value;
 use tokio::{sync::OnceCell, time::timeout};
 
 use crate::fair::{self, FairPermit, FairSemaphore, NAMESPACE};
@@ -107,6 +108,28 @@ pub async fn acquire_more(namespace: &str, bytes: usize) -> Result<FairPermit, O
 /// Returns an error if the namespace gets no memory for [`MAX_WAIT`].
 pub async fn reserve(bytes: usize) -> Result<Option<FairPermit>, OutOfMemory> {
     Ok(acquire_missing(bytes).await?.and_then(|permit| keep_permit(permit, bytes)))
+}
+
+/// Reserves memory for a document that the current task will send, and for its serialized copies. A short expression can return a large
+/// document, and a server can delay its response. Doesn't wait, because the document already exists.
+///
+/// # Errors
+///
+/// Returns an error if the namespace has used up its share.
+pub fn reserve_for_request(document: &Value) -> Result<(), OutOfMemory> {
+    let Ok(namespace) = NAMESPACE.try_with(Clone::clone) else { return Ok(()) };
+    let text = document.to_string();
+    let bytes = tree_bytes(text.as_bytes()) + 2 * text.len();
+    let missing = (bytes / BYTES_PER_PERMIT).saturating_sub(kept_permits());
+    if bytes > MAX_SMALL_INPUT && missing > 0 {
+        keep_permit(PERMITS.try_acquire_many(&namespace, missing).ok_or(OutOfMemory(namespace))?, bytes);
+    }
+    Ok(())
+}
+
+/// Takes the memory that the current task has reserved, for work that can outlive the task.
+pub fn take_reserved() -> Vec<FairPermit> {
+    RESERVED.try_with(|permits| std::mem::take(&mut *permits.lock())).unwrap_or_default()
 }
 
 /// Returns the number of permits that the current task keeps.

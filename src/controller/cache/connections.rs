@@ -12,6 +12,9 @@ use soak_net::cluster::{
 };
 use soak_plan::{Plan, plan::ClusterPlan};
 
+/// Maximum number of connections that a run keeps after their kubeconfigs have changed.
+const MAX_PREVIOUS_CLUSTERS: usize = 16;
+
 /// Connections of one run.
 #[derive(Default)]
 pub struct Connections(Mutex<ConnectionState>);
@@ -97,6 +100,7 @@ impl Connections {
             former.retain(|known, _| !is_same_cluster(known, &identity));
             state.used_clusters.insert(identity, cluster.clone());
         }
+        let former: BTreeMap<_, _> = former.into_iter().take(MAX_PREVIOUS_CLUSTERS).collect();
         state.used_clusters.extend(former.clone());
         let own_names = state.operator_cluster_names.clone();
         RunClusters {
@@ -162,6 +166,8 @@ mod tests {
         assert!(on(&none, "").is_err(), "nothing new starts without the Secret");
         assert_eq!([on(&none, "uid:1"), on(&none, "uid:2")], [Ok("uid:1".into()), Ok("uid:2".into())]);
         assert!(on(&second, "uid:3").is_err_and(|message| message.contains("now refers to another cluster")));
+        let kept = (3..100).map(|number| publish(Some(remote(&format!("uid:{number}")))).previous_clusters.len());
+        assert_eq!(kept.max(), Some(MAX_PREVIOUS_CLUSTERS), "a tenant can change the kubeconfig in a loop");
         connections.disconnect();
         assert!(connections.clusters(&clusters).previous_clusters.is_empty());
     }

@@ -21,6 +21,7 @@ use soak_net::{
     clock,
     cluster::{
         kinds::{group_version_kind, uid},
+        object::is_path_segment,
         watches::Listing,
     },
     memory,
@@ -45,7 +46,8 @@ pub(super) fn timeout(plan: &MonitorPlan) -> Duration {
 
 /// Fetches the data of one monitor, and keeps its watch.
 pub(super) struct Fetcher {
-    source: Result<Source, String>,
+    /// Whether the monitor reads the resource usage. It is not part of the objects, so changes of pods say nothing about it.
+    is_usage: bool,
     ctx: MonitorContext,
     cluster: watch::Receiver<MonitorCluster>,
     timeout: Duration,
@@ -54,17 +56,15 @@ pub(super) struct Fetcher {
 
 impl Fetcher {
     pub(super) fn new(plan: &MonitorPlan, ctx: &MonitorContext, cluster: watch::Receiver<MonitorCluster>) -> Self {
-        let source = render(&plan.source, &ctx.scope);
-        Self { source, ctx: ctx.clone(), cluster, timeout: timeout(plan), listing: None }
+        let is_usage = matches!(plan.source, Source::PodUsage(_));
+        Self { is_usage, ctx: ctx.clone(), cluster, timeout: timeout(plan), listing: None }
     }
 
     /// Waits until a watched object or the cluster of the monitor changes.
     pub(super) async fn wait_for_change(&mut self) {
-        // The usage is not part of the objects, so changes of pods say nothing about it.
-        let is_usage = matches!(self.source, Ok(Source::PodUsage(_)));
         let object = async {
             match &mut self.listing {
-                Some(listing) if !is_usage || matches!(listing.objects(), Ok(None)) => listing.changed().await,
+                Some(listing) if !self.is_usage || matches!(listing.objects(), Ok(None)) => listing.changed().await,
                 _ => std::future::pending().await,
             }
         };
@@ -79,8 +79,9 @@ impl Fetcher {
     /// # Errors
     ///
     /// Returns an error if the data can't be fetched.
-    pub(super) async fn fetch(&mut self) -> Result<Option<Vec<Subject>>, String> {
-        match self.source.clone()? {
+    pub(super) async fn fetch(&mut self, source: &Source) -> Result<Option<Vec<Subject>>, String> {
+        // Rendered each time, because the result can be too large to keep it for the whole run.
+        match render(source, &self.ctx.scope)? {
             Source::Resource(it) => {
                 let objects = self.list_objects(&it.api_version, &it.kind, it.namespace.as_deref()).await?;
                 let selector = selector::parse(&it.selector)?;
@@ -238,6 +239,14 @@ fn with_cluster(cluster_name: &str, subjects: Vec<Subject>) -> Vec<Subject> {
 /// Evaluates the expressions in a source.
 pub(super) fn render(source: &Source, scope: &Scope) -> Result<Source, String> {
     let fields = render_json(&source.fields(), scope).map_err(|error| error.to_string())?;
+    memory::reserve_for_request(&fields).map_err(|error| error.to_string())?;
+    // These names become parts of URLs, and keys of caches that all namespaces share.
+    for path in ["/namespace", "/service/namespace", "/service/name", "/service/port"] {
+        let name = fields.pointer(path).filter(|name| !name.is_null() && !name.is_number() && *name != "");
+        if name.is_some_and(|name| !name.as_str().is_some_and(is_path_segment)) {
+            return Err(format!("{}{}: must be a name in Kubernetes", source.kind(), path.replace('/', ".")));
+        }
+    }
     let read = |error: serde_json::Error| format!("an expression returns an invalid value for its field: {error}");
     Ok(match source {
         Source::Resource(_) => Source::Resource(serde_json::from_value(fields).map_err(read)?),

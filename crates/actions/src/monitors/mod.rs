@@ -31,6 +31,7 @@ use soak_net::{
     clock,
     cluster::{Cluster, client::Account},
     fair::{self, FairSemaphore, NAMESPACE},
+    memory,
     request::Networks,
 };
 use soak_plan::{
@@ -188,18 +189,72 @@ async fn evaluate(
     ctx: &MonitorContext,
     fetcher: &mut Fetcher,
 ) -> Result<Option<Vec<SubjectEvaluation>>, MonitorError> {
-    let _slot = EVALUATION_SLOTS.acquire(&ctx.namespace).await;
+    let slot = EVALUATION_SLOTS.acquire(&ctx.namespace).await;
     let timeout = fetch::timeout(plan);
-    let data = tokio::time::timeout(timeout, fetcher.fetch()).await;
+    let data = tokio::time::timeout(timeout, fetcher.fetch(&plan.source)).await;
     let subjects: Option<Vec<Subject>> = match data {
         Ok(data) => data.map_err(MonitorError)?,
         Err(_) => return Err(MonitorError(format!("no response within {} s", timeout.as_secs()))),
     };
     let Some(subjects) = subjects else { return Ok(None) };
     let (plan, scope, namespace) = (plan.clone(), ctx.scope.clone(), ctx.namespace.clone());
+    // The thread continues after the deletion of the run, so it must keep the permits.
+    let permits = (slot, memory::take_reserved());
     // An evaluation can take some tenths of a second, which would block other tasks of the thread.
-    let evaluate = move || soak_plan::monitor::evaluate(&plan, &scope, subjects).map(Some);
+    let evaluate = move || {
+        let _permits = permits;
+        soak_plan::monitor::evaluate(&plan, &scope, subjects).map(Some)
+    };
     tokio::task::spawn_blocking(move || NAMESPACE.sync_scope(namespace, evaluate))
         .await
         .unwrap_or_else(|_| Err(MonitorError("internal error during the evaluation; please report this bug".into())))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn plan(monitor: Value) -> MonitorPlan {
+        soak_plan::monitor::parse(&[serde_json::from_value(monitor).unwrap()]).unwrap().remove(0)
+    }
+
+    #[test]
+    fn invalid_namespace_is_rejected() {
+        let plan = plan(json!({"name": "m", "podHealth": {"namespace": "${params.a}"}}));
+        let render = |name: &str| fetch::render(&plan.source, &Scope::new().with("params", json!({"a": name})));
+        assert!(render("shop").is_ok() && render("").is_ok());
+        assert!(render("a/secrets?").is_err() && render(&"a".repeat(100_000)).is_err());
+    }
+
+    /// Otherwise, a tenant could block all threads of the runtime by creating and deleting runs with slow monitors.
+    #[test]
+    fn evaluation_of_stopped_monitor_keeps_its_slot() {
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_all().max_blocking_threads(1).build().unwrap();
+        // The evaluation waits for this thread until the test ends.
+        let (_end, ended) = std::sync::mpsc::channel::<()>();
+        runtime.spawn_blocking(move || ended.recv());
+        let plan = Arc::new(plan(json!({"name": "m", "interval": "1s", "http": {"url": "http://127.0.0.1:1"}})));
+        let ctx = MonitorContext {
+            namespace: "n".into(),
+            account: Account { namespace: "n".into(), name: "soak".into() },
+            started_at: clock::now(),
+            scope: Scope::new(),
+            networks: Networks::allow_all(),
+            wake: Arc::new(|| {}),
+        };
+        let (_sender, cluster) = watch::channel(MonitorCluster { name: String::new(), connection: Ok(None) });
+        let mut fetcher = Fetcher::new(&plan, &ctx, cluster);
+        runtime.block_on(async {
+            tokio::time::pause();
+            let mut evaluation = Box::pin(evaluate(&plan, &ctx, &mut fetcher));
+            assert!((&mut evaluation).now_or_never().is_none());
+            // The request times out, which is a result that the monitor evaluates.
+            tokio::time::advance(Duration::from_millis(950)).await;
+            assert!(evaluation.now_or_never().is_none());
+        });
+        assert!(EVALUATION_SLOTS.try_acquire_many("n", MAX_CONCURRENT_EVALUATIONS / 2).is_none());
+    }
 }

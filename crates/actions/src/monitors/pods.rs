@@ -21,7 +21,7 @@ fn containers(pod: &DynamicObject) -> Vec<&Value> {
 
 /// Returns how often the containers have restarted.
 pub(super) fn restarts(pod: &DynamicObject) -> u64 {
-    containers(pod).iter().filter_map(|it| it["restartCount"].as_u64()).sum()
+    containers(pod).iter().filter_map(|it| it["restartCount"].as_u64()).fold(0, u64::saturating_add)
 }
 
 /// Returns the variables for a pod: `name`, `phase`, `ready`, `ended`, `restarts`, `restarted`, `oomKilled`, `crashLoop` and `reason`.

@@ -20,6 +20,7 @@ use soak_net::{
         error::{ApiFailure, Class},
         watches::Lease,
     },
+    memory,
     request::Networks,
 };
 use soak_plan::{
@@ -113,6 +114,14 @@ impl StepContext<'_> {
     pub(super) fn render(&self, value: &Value) -> Result<Value, StepResult> {
         render_json(value, self.scope)
             .map_err(|error| StepResult::failed(reason::INVALID_EXPRESSION, format!("{}: {error}", self.step.field)))
+            .and_then(|value| self.reserve_memory(value))
+    }
+
+    /// Counts a document towards the memory of the namespace until the current task ends.
+    pub(super) fn reserve_memory(&self, document: Value) -> Result<Value, StepResult> {
+        memory::reserve_for_request(&document)
+            .map_err(|error| StepResult::transient(reason::OUT_OF_MEMORY, format!("{}: {error}", self.step.field)))?;
+        Ok(document)
     }
 
     /// Returns the labels of objects that this attempt creates.

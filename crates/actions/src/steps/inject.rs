@@ -33,6 +33,7 @@ const MAX_SEED: usize = 1 << 53;
 fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
     let mut manifest = step.manifest();
     let spec = &mut manifest["spec"];
+    super::manifest::as_object(spec);
     if spec.get("serviceAccountName").is_none() {
         spec["serviceAccountName"] = json!(ctx.run.service_account);
     }

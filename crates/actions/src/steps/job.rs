@@ -13,7 +13,7 @@ use super::{
     object::{ObjectClient, ObjectError, PatchKind, WatchedObject, WriteMode, watched_object, with_readiness},
     permissions::ObjectAccess,
     pod::{environment_variables, round_up_seconds},
-    pod_manifest::add_env,
+    pod_manifest::{add_env, check_containers},
 };
 use soak_api::{
     names::{label, reason},
@@ -29,7 +29,9 @@ use soak_plan::observations::{StepObservation, StepResult};
 pub(super) fn manifest(ctx: &StepContext<'_>, step: &JobStep) -> Result<Value, StepResult> {
     let JobStep { cluster: _, metadata, spec } = step;
     let rendered = ctx.render(&json!({"metadata": metadata, "spec": spec}))?;
-    Ok(build(rendered, ctx))
+    check_containers(&rendered["spec"]["template"])
+        .map_err(|problem| StepResult::failed(reason::INVALID, format!("{}.job.spec.{problem}", ctx.step.field)))?;
+    ctx.reserve_memory(build(rendered, ctx))
 }
 
 fn build(mut job: Value, ctx: &StepContext<'_>) -> Value {
@@ -218,7 +220,7 @@ fn evaluate_job(job: &Value) -> StepObservation {
         });
     }
     let [active, succeeded, failed] = ["active", "succeeded", "failed"].map(|it| status[it].as_i64().unwrap_or(0));
-    let message = if active + succeeded + failed == 0 {
+    let message = if [active, succeeded, failed] == [0; 3] {
         // The Job controller reports a rejected pod only in an event.
         "the Job has no pods yet; its events name the cause, such as a quota".to_owned()
     } else {

@@ -10,6 +10,8 @@ use soak_plan::{expr::Scope, observations::StepResult};
 
 /// Maximum number of outputs per step.
 pub const MAX_OUTPUTS: usize = 16;
+/// Maximum length of a string in bytes. The engine limits all outputs together, but only after those of all steps are in memory.
+const MAX_TEXT: usize = 4_096;
 /// Maximum length of an output name.
 const MAX_NAME_LENGTH: usize = 63;
 /// Length from which a termination message may be truncated. The kubelet keeps the last 4,096 bytes and removes incomplete characters.
@@ -92,6 +94,9 @@ fn to_output_value(value: &Value) -> Result<OutputValue, String> {
             .map(OutputValue::Integer)
             .or_else(|| number.as_f64().map(OutputValue::Number))
             .ok_or_else(|| "is not a finite number".to_owned()),
+        Value::String(text) if text.len() > MAX_TEXT => {
+            Err(format!("has {} bytes; a step can return at most {MAX_TEXT}", text.len()))
+        }
         Value::String(text) => Ok(OutputValue::Text(text.clone())),
         Value::Null => Err("is null; an output must be a number, a boolean or a string".into()),
         Value::Array(_) => Err("is a list; an output must be a number, a boolean or a string".into()),

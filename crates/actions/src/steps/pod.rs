@@ -108,6 +108,7 @@ pub(super) fn manifest(ctx: &StepContext<'_>, step: &PodStep) -> Result<Value, S
     };
     pod_manifest::build(step, parts)
         .map_err(|problem| StepResult::failed(reason::INVALID, format!("{}.pod.{problem}", ctx.step.field)))
+        .and_then(|manifest| ctx.reserve_memory(manifest))
 }
 
 pub(super) async fn pod_client(ctx: &StepContext<'_>) -> Result<ObjectClient, ObjectError> {

@@ -128,6 +128,7 @@ fn merge_template(mut base: Value, mut template: Value) -> Result<Value, String>
     {
         return Err(format!("template.{unknown}: unknown field; a pod template has metadata and spec"));
     }
+    check_containers(&template)?;
     if let Some(containers) = template.pointer_mut("/spec/containers").and_then(Value::as_array_mut)
         && let Some(first) = containers.first_mut()
     {
@@ -139,6 +140,19 @@ fn merge_template(mut base: Value, mut template: Value) -> Result<Value, String>
     }
     merge(&mut base, template);
     Ok(base)
+}
+
+/// Checks the containers of a pod template before the operator adds its fields to each one.
+pub(super) fn check_containers(template: &Value) -> Result<(), String> {
+    const MAX_CONTAINERS: usize = 64;
+    for list in ["containers", "initContainers"] {
+        let containers = &template["spec"][list];
+        let is_valid = |items: &Vec<Value>| items.len() <= MAX_CONTAINERS && items.iter().all(Value::is_object);
+        if !containers.is_null() && !containers.as_array().is_some_and(is_valid) {
+            return Err(format!("template.spec.{list}: must have at most {MAX_CONTAINERS} items, which are objects"));
+        }
+    }
+    Ok(())
 }
 
 /// Sets the fields that a template can't change.

@@ -258,6 +258,9 @@ async fn dry_run_step(ctx: &StepContext<'_>, created: &CreatedObjects) -> Result
             if failure.reason == reason::INVALID_EXPRESSION {
                 return Ok(());
             }
+            if failure.transient {
+                return Err(retry_later(&failure.reason, failure.message));
+            }
             let message = failure
                 .message
                 .strip_prefix(&ctx.step.field)

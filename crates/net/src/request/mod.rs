@@ -210,13 +210,14 @@ fn check_redirect(attempt: redirect::Attempt<'_>, networks: &Networks) -> redire
 pub async fn send(request: &Request, networks: &Networks) -> Result<Value, RequestFailure> {
     request.check_host(networks)?;
     let Request { url, method, headers, body, authority, follows_redirects } = request;
-    let _memory = reserve_memory(headers, &[body.as_deref(), authority.as_deref()])?;
+    let _memory = reserve_memory(headers, &[Some(url.as_str()), body.as_deref(), authority.as_deref()])?;
+    // A new client has a copy of all public certificate authorities, so it is created after the wait.
+    let _permit = acquire_permit().await;
     let client = http_client(authority.as_deref(), *follows_redirects, networks)?;
     let mut request = client.request(method.clone(), url.clone()).headers(headers.clone());
     if let Some(body) = body {
         request = request.body(body.clone());
     }
-    let _permit = acquire_permit().await;
     let response = request.send().await.map_err(|error| classify_error(url, &error))?;
     read_response::<reqwest::Body>(response.into(), |error| classify_error(url, &error)).await
 }
