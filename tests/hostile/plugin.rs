@@ -169,3 +169,10 @@ async fn plugin_prints_no_terminal_sequences() {
         assert!(!printed.contains(hostile), "{printed:?}");
     }
 }
+
+#[tokio::test]
+async fn name_of_secret_does_not_change_url() {
+    let store = json!({"url": "s3://soak", "secretName": "../../other/secrets/store"});
+    let output = plugin(json!({"results": {"objectStore": store}}), vec![], &["cycles", "nightly"]).await;
+    assert!(text(&output.stderr).contains("must be the name of a Secret"), "{}", text(&output.stderr));
+}

@@ -20,6 +20,7 @@ use soak_net::{
     cluster::{
         client,
         error::{ApiFailure, classify},
+        object::is_path_segment,
     },
     pages::Pages,
     request::Networks,
@@ -250,6 +251,13 @@ impl Cluster {
     async fn object_store(&self, spec: &ObjectStore) -> Result<ObjectStoreClient, ClusterError> {
         let mut secret = None;
         if let Some(name) = &spec.secret_name {
+            // Other names would let the author of the run choose a URL that is requested with the permissions of the user.
+            if !is_path_segment(name) {
+                return Err(StoreError::Permanent(
+                    "spec.results.objectStore.secretName: must be the name of a Secret".into(),
+                )
+                .into());
+            }
             let secrets: Api<Secret> = Api::namespaced(self.client.clone(), &self.namespace);
             match secrets.get(name).await {
                 Ok(found) => {

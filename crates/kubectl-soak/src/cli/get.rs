@@ -215,13 +215,13 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
     ];
     let all = || groups.iter().flatten();
     let width = |text: &str| text.chars().count();
-    let names = all().map(|row| width(&row.name) + 2 * row.depth).max().unwrap_or(0);
+    let names = all().map(|row| width(&clean(&row.name)) + 2 * row.depth).max().unwrap_or(0);
     let state_width = all().map(|row| width(&row.state)).max().unwrap_or(0);
     let times = all().map(|row| width(&row.time)).max().unwrap_or(0);
     for group in groups.iter().filter(|group| !group.is_empty()) {
         text.push('\n');
         for Row { depth, name, state, time, details } in group {
-            let style = style(state);
+            let (style, name, details) = (style(state), clean(name), clean(details));
             let (indent, name_width, rest) = (2 * depth, names - 2 * depth, state_width - width(state));
             let row = format!(
                 "{:indent$}{name:name_width$}  {style}{state}{style:#}{:rest$}  {time:times$}  {details}",
@@ -319,7 +319,7 @@ fn section_rows(run: &SoakRun, section: &SectionStatus, now: DateTime<Utc>) -> V
             name: phase.name.clone(),
             state: phase.outcome.map_or("Running", |outcome| outcome.as_str()).to_owned(),
             time: elapsed(phase.first_started_at, phase.finished_at.unwrap_or(now)),
-            details: clean(&format!("{attempt}{details}")),
+            details: format!("{attempt}{details}"),
         });
         if phase.outcome.is_none_or(|outcome| outcome != soak_api::status::Outcome::Succeeded) {
             rows.extend(phase.steps.iter().map(|step| step_row(step, now)));
@@ -331,7 +331,7 @@ fn section_rows(run: &SoakRun, section: &SectionStatus, now: DateTime<Utc>) -> V
     if section.outcome.is_none() {
         rows.extend(waiting.map(|phase| Row {
             depth: 1,
-            name: clean(&phase.name),
+            name: phase.name.clone(),
             state: "Waiting".to_owned(),
             time: String::new(),
             details: String::new(),
@@ -349,10 +349,10 @@ fn step_row(step: &StepStatus, now: DateTime<Utc>) -> Row {
     let parts = [attempt, retry, pod, step.reason.clone(), step.message.clone()];
     Row {
         depth: 2,
-        name: clean(&step.name),
+        name: step.name.clone(),
         state,
         time: step.started_at.map(|started| elapsed(started, step.finished_at.unwrap_or(now))).unwrap_or_default(),
-        details: clean(&parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")),
+        details: parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", "),
     }
 }
 
@@ -365,10 +365,10 @@ fn injection_row(injection: &FailureInjection, now: DateTime<Utc>) -> Row {
     let parts = [status.fault, status.target_summary, revert.unwrap_or_default(), message];
     Row {
         depth: 1,
-        name: clean(&injection.name_any()),
+        name: injection.name_any(),
         state: status.phase.as_str().to_owned(),
         time: status.injected_at.map(|at| elapsed(at, status.finished_at.unwrap_or(now))).unwrap_or_default(),
-        details: clean(&parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")),
+        details: parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", "),
     }
 }
 
@@ -547,5 +547,15 @@ Injections
         assert_eq!(cells(1), ["a", "Running", "1/2", "1", "0", "-", "-", "5 min"]);
         assert_eq!(cells(2), ["new", "-", "-", "-", "-", "-", "-", "-"]);
         assert!(format_list(&[run], true, true, at(5, 0)).starts_with("NAMESPACE   NAME"));
+    }
+
+    /// The subject of an alert contains labels from a server.
+    #[test]
+    fn alert_does_not_control_terminal() {
+        let alert = json!({"monitor": "m", "alert": "A", "subject": "\x1b]52;c;YQ==", "cause": "\x1b[2J",
+            "severity": "Warning", "policy": "Record", "state": "Firing", "since": at(0, 0)});
+        let mut run = run();
+        run.status.as_mut().unwrap().alerts = serde_json::from_value(json!({"items": [alert]})).unwrap();
+        assert!(format_run(&run, &[], at(9, 30)).contains(r"\u001b]52;c;YQ==: \u001b[2J"));
     }
 }
