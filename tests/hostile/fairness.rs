@@ -61,6 +61,7 @@ async fn waiting_requests_of_one_namespace_do_not_delay_others() {
 #[tokio::test]
 async fn large_responses_of_one_tenant_leave_memory_for_others() {
     const BYTES: usize = 1 << 20;
+    let _budget = crate::memory::WHOLE_BUDGET.lock().await;
     let respond = async || vec![b' '; BYTES];
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());

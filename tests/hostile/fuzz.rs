@@ -5,6 +5,7 @@
 
 use std::{
     env,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -12,24 +13,29 @@ use chrono::Utc;
 use proptest::{
     prelude::*,
     sample::{Index, select},
-    test_runner::{Config, TestRunner},
+    test_runner::{Config, RngSeed, TestRunner},
 };
 use serde_json::{Value, json};
 
-use crate::memory;
+use crate::{memory, steps};
 use kubectl_soak::report::{self, RunRecords};
-use soak_api::{FailureInjection, SoakRun, SoakRunSpec, SoakSchedule, soaktemplate::SoakTemplateSpec};
+use soak_actions::monitors::{MonitorCluster, MonitorContext, Monitors};
+use soak_api::{
+    FailureInjection, SoakRun, SoakRunSpec, SoakSchedule,
+    soaktemplate::SoakTemplateSpec,
+    status::{BaselineData, OutputValue},
+};
 use soak_engine::{
     self, injection,
     schedule::{self, ScheduleObservation},
 };
 use soak_net::{
-    cluster::kubeconfig,
+    cluster::{client::Account, kubeconfig, pod_summary::PodSummary},
     request::Networks,
-    results::{RecordPart, StoredRecord},
+    results::{RecordPart, RunLog, StoredRecord},
 };
 use soak_plan::{
-    Observations, Plan,
+    Effect, Observations, Plan, RecordObservation, StepObservation, StepResult, Validation,
     expr::{Condition, Scope, Template, VariableNames},
     injection::{InjectionObservations, InjectionPlan},
     template,
@@ -74,16 +80,17 @@ const STRINGS: [&str; 24] = [
 fn value(seeds: &[Value]) -> BoxedStrategy<Value> {
     let parts: Vec<Value> = seeds.iter().flat_map(nodes).cloned().collect();
     prop_oneof![
-        4 => select(parts),
-        2 => select(STRINGS.to_vec()).prop_map(Value::from),
-        1 => (select(STRINGS.to_vec()), 1usize..500).prop_map(|(text, times)| text.repeat(times).into()),
-        1 => any::<String>().prop_map(Value::from),
-        1 => any::<i64>().prop_map(Value::from),
-        1 => any::<f64>().prop_map(Value::from),
-        1 => any::<bool>().prop_map(Value::from),
-        1 => select(vec![Value::Null, json!([]), json!({})]),
-        1 => (1usize..100).prop_map(|depth| (0..depth).fold(json!(1), |inner, _| json!([inner]))),
-    ]
+            4 => select(parts),
+            2 => select(STRINGS.to_vec()).prop_map(Value::from),
+            1 => (select(STRINGS.to_vec()), 1usize..500).prop_map(|(text, times)| text.repeat(times).into()),
+            1 => any::<String>().prop_map(Value::from),
+            1 => any::<i64>().prop_map(Value::from),
+    1 => select(vec![json!(0), json!(-1), json!(u32::MAX), json!(i64::MIN), json!(u64::MAX)]),
+            1 => any::<f64>().prop_map(Value::from),
+            1 => any::<bool>().prop_map(Value::from),
+            1 => select(vec![Value::Null, json!([]), json!({})]),
+            1 => (1usize..100).prop_map(|depth| (0..depth).fold(json!(1), |inner, _| json!([inner]))),
+        ]
     .boxed()
 }
 
@@ -136,12 +143,16 @@ fn document(seeds: &[Value]) -> impl Strategy<Value = Value> + use<> {
 }
 
 fn fuzz<T: std::fmt::Debug>(input: &str, strategy: &impl Strategy<Value = T>, parse: impl Fn(&T)) {
-    let seconds = env::var("SOAK_TEST_FUZZ_SECONDS").map_or(2, |text| text.parse().unwrap());
+    // Without the variable, the inputs are always the same, so that an unrelated change never fails by chance.
+    const FIXED_DOCUMENTS: u32 = 256;
+    let (seconds, limit) =
+        env::var("SOAK_TEST_FUZZ_SECONDS").map_or((2, FIXED_DOCUMENTS), |text| (text.parse().unwrap(), u32::MAX));
     let end = Instant::now() + Duration::from_secs(seconds);
     let config = Config { cases: 32, failure_persistence: None, ..Config::default() };
     let mut documents = 0;
-    while Instant::now() < end {
-        let result = TestRunner::new(config.clone()).run(strategy, |document| {
+    while Instant::now() < end && documents < limit {
+        let rng_seed = if documents < FIXED_DOCUMENTS { RngSeed::Fixed(documents.into()) } else { RngSeed::Random };
+        let result = TestRunner::new(Config { rng_seed, ..config.clone() }).run(strategy, |document| {
             let peak = allocation_counter::measure(|| parse(&document)).bytes_max;
             prop_assert!(peak <= memory::LIMIT, "allocated {peak} bytes");
             Ok(())
@@ -166,13 +177,34 @@ fn examples(kind: &str) -> Vec<Value> {
     files
         .into_iter()
         .flat_map(|text| text.split("\n---\n"))
-        .map(|text| serde_yaml_ng::from_str::<Value>(text).unwrap())
+        .map(|text| {
+            let mut object: serde_yaml_ng::Value = serde_yaml_ng::from_str(text).unwrap();
+            object.apply_merge().unwrap();
+            json!(object)
+        })
         .filter(|object| object["kind"] == kind)
         .collect()
 }
 
 fn specs(kind: &str) -> Vec<Value> {
     examples(kind).into_iter().map(|object| object["spec"].clone()).collect()
+}
+
+/// The parser would reject most copies of an invalid seed before it reaches their changes.
+#[test]
+fn seeds_are_valid() {
+    for spec in specs("SoakRun").into_iter().filter(|spec| spec["templateRef"].is_null()) {
+        Plan::parse(&serde_json::from_value(spec).unwrap()).unwrap();
+    }
+    for spec in specs("SoakTemplate") {
+        template::validate(&serde_json::from_value(spec).unwrap()).unwrap();
+    }
+    for spec in specs("FailureInjection") {
+        InjectionPlan::parse(&serde_json::from_value(spec).unwrap(), "seed").unwrap();
+    }
+    for step in specs("Step") {
+        assert_eq!(steps::execute(&step, 1, &response()).len(), 1, "{step}");
+    }
 }
 
 #[test]
@@ -188,7 +220,8 @@ fn stored_run_never_causes_panic() {
     fuzz("SoakRun", &document(&examples("SoakRun")), |run| {
         let Ok(run) = serde_json::from_value::<SoakRun>(run.clone()) else { return };
         let plan = Plan::parse(&run.spec);
-        let _ = soak_engine::decide(plan.as_ref(), &run, &Observations::default(), Utc::now());
+        let observations = Observations { validation: Some(Validation::Accepted), ..Observations::default() };
+        let _ = soak_engine::decide(plan.as_ref(), &run, &observations, Utc::now());
     });
 }
 
@@ -272,5 +305,120 @@ fn record_never_causes_panic() {
         let run = serde_json::from_value(document["run"].clone()).unwrap_or_default();
         let Some(run) = RunRecords::from_stored(&run, &records, 1) else { return };
         report::render_files(&report::create_report(&run, Some(&run)), &run, Some(&run)).unwrap();
+        let summary = run.summary.unwrap_or_default();
+        let mut log = RunLog::new(&summary);
+        for record in &run.cycles {
+            log.section(record);
+        }
+        log.end();
+    });
+}
+
+/// Returns an object with the fields of a pod, a Job and their metrics.
+fn response() -> Value {
+    let mut object = examples("Pod").remove(0);
+    object["metadata"]["name"] = soak_plan::names::attempt_name("r", "u", &steps::key()).into();
+    object
+}
+
+#[test]
+fn manifest_never_causes_panic() {
+    let response = response();
+    fuzz("manifest", &document(&specs("Step")), |step| drop(steps::execute(step, 1, &response)));
+}
+
+#[test]
+fn response_to_step_never_causes_panic() {
+    let responses = [vec![response(); 3], examples("Status")].concat();
+    fuzz("response to a step", &(select(specs("Step")), document(&responses)), |(step, response)| {
+        // A panic in the task of a watch would not fail the test.
+        let _ = serde_json::from_value(response.clone()).map(|pod| PodSummary::from_pod(pod, false));
+        steps::execute(step, 1, response);
+    });
+}
+
+#[test]
+fn response_to_monitor_never_causes_panic() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let (body, current) = tokio::sync::watch::channel(String::new());
+    let respond = move || std::future::ready(current.borrow().clone());
+    runtime.spawn(axum::serve(listener, axum::Router::new().fallback(respond)).into_future());
+    let monitors = json!([
+        {"name": "health", "podHealth": {}}, {"name": "usage", "podUsage": {}},
+        {"name": "query", "promql": {"url": url, "query": "up"}}, {"name": "web", "http": {"url": url}, "value": "response.json.code"},
+    ]);
+    let plans = soak_plan::monitor::parse(&serde_json::from_value::<Vec<_>>(monitors).unwrap()).unwrap();
+    let context = MonitorContext {
+        namespace: "n".into(),
+        account: Account { namespace: "n".into(), name: "soak".into() },
+        started_at: Utc::now(),
+        scope: Scope::new(),
+        networks: Networks::allow_all(),
+        wake: Arc::new(|| {}),
+    };
+    let vector = json!({"status": "success", "data": {"resultType": "vector", "result": [{"metric": {"a": "b"}, "value": [1, "2"]}]}});
+    fuzz("response to a monitor", &document(&[response(), vector]), |response| {
+        body.send_replace(response.to_string());
+        runtime.block_on(async {
+            let cluster = MonitorCluster { name: String::new(), connection: Ok(Some(steps::cluster(response))) };
+            // New monitors find the pods that earlier ones have listed, without waiting for the next interval.
+            let mut started = Vec::new();
+            for _ in 0..2 {
+                started.push(Monitors::start(&plans, &context, |_| cluster.clone()));
+                for _ in 0..5 {
+                    tokio::time::sleep(Duration::from_millis(1)).await;
+                }
+            }
+            let observations = started.iter().flat_map(|monitors| monitors.observations(&[].into()).into_values());
+            for (_, error) in observations.filter_map(|observation| observation.error) {
+                assert!(!error.starts_with("internal error"), "{error}");
+            }
+        });
+    });
+}
+
+#[test]
+fn checked_output_never_causes_panic() {
+    const METRIC: &str = "steps.s.outputs.x";
+    let checks = ["Max", "Mean", "Sum", "P50", "Ratio", "GrowthPerHour", "Change"].map(|statistic| {
+        let per = (statistic == "Ratio").then_some(METRIC);
+        json!({"name": statistic, "metric": METRIC, "per": per, "statistic": statistic, "max": 0})
+    });
+    let mut run = examples("SoakRun").pop().unwrap();
+    run["spec"] = json!({
+        "serviceAccountName": "soak", "cycles": 12, "criteria": {"checks": checks, "baseline": {"run": "a"}},
+        "phases": [{"name": "p", "steps": [{"name": "s", "http": {"url": "http://a"}}]}],
+    });
+    let run: SoakRun = serde_json::from_value(run).unwrap();
+    let plan = Plan::parse(&run.spec).unwrap();
+    let number = || prop_oneof![any::<f64>(), any::<f32>().prop_map(f64::from), select(vec![0.0, f64::MAX, f64::MIN])];
+    let histogram =
+        (number(), any::<u32>()).prop_map(|(value, count)| OutputValue::Text(format!("{value:e}:{count},+Inf:1")));
+    let outputs = prop::collection::vec(prop_oneof![number().prop_map(OutputValue::Number), histogram], 1..12);
+    fuzz("checked outputs", &(outputs, number(), any::<u64>()), |(outputs, mean, count)| {
+        let baseline =
+            BaselineData { means: [(METRIC.into(), vec![(*mean, *count)])].into(), ..BaselineData::default() };
+        let mut observations = Observations {
+            validation: Some(Validation::AcceptedWithBaseline(Box::new(baseline))),
+            record: RecordObservation::Stored { digest: "a".into() },
+            ..Observations::default()
+        };
+        let mut run = run.clone();
+        for second in 0..50 {
+            let now = chrono::DateTime::UNIX_EPOCH + Duration::from_secs(second);
+            let decision = soak_engine::decide(Ok(&plan), &run, &observations, now);
+            for effect in decision.effects {
+                let Effect::StartStep(key) = effect else { continue };
+                let outputs = [("x".into(), outputs[key.cycle as usize % outputs.len()].clone())].into();
+                observations.record_section = (key.section, key.cycle);
+                observations
+                    .steps
+                    .insert(key, StepObservation::Finished(StepResult { outputs, ..StepResult::default() }));
+            }
+            run.status = Some(decision.status);
+        }
+        assert_eq!(run.status.unwrap().cycles.completed, 12);
     });
 }

@@ -5,6 +5,8 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod addresses;
+mod barrage;
+mod expansion;
 mod fairness;
 mod fuzz;
 mod identity;
@@ -14,5 +16,6 @@ mod plugin;
 mod probes;
 mod records;
 mod sizes;
+mod steps;
 #[path = "../support/mod.rs"]
 mod support;

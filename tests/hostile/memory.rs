@@ -24,6 +24,9 @@ use soak_operator::{
 /// Maximum number of bytes that the operator can allocate for one input from a tenant or a server.
 pub const LIMIT: u64 = 16 << 20;
 
+/// Lock for tests that use the whole share of a namespace. All tests of this process have one [`BUDGET`].
+pub static WHOLE_BUDGET: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
 /// Runs work on hostile input, prints its peak memory, and panics if it exceeds [`LIMIT`].
 ///
 /// Only allocations of the current thread count, so asynchronous work has to run on a runtime of this thread.
@@ -78,6 +81,7 @@ async fn respond(request: Request<Body>, reported: mpsc::UnboundedSender<Value>)
 /// Each object fits the limits, but the operator watches all of them.
 #[test]
 fn large_objects_of_one_tenant_do_not_fill_caches() {
+    let _budget = WHOLE_BUDGET.blocking_lock();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     // Not printed, because this is the memory of many inputs together.
     let peak = allocation_counter::measure(|| {

@@ -109,9 +109,15 @@ async fn attacker_does_not_stop_runs_of_other_tenants() {
         }
         started.elapsed() / count
     };
+    let barrage = async {
+        // One round can take longer than the short measurement.
+        for round in (0..u32::MAX).take_while(|_| seconds >= 60) {
+            crate::barrage::attack(&attacker, round).await;
+        }
+    };
     let with = tokio::select! {
         with = attacked_runs => with,
-        () = attack(&attacker, address) => unreachable!("the attack never ends"),
+        _ = futures::future::join(attack(&attacker, address), barrage) => unreachable!("the attack never ends"),
     };
     println!("{}", json!({"neighborSlowdown": with.as_secs_f64() / without.as_secs_f64()}));
     attacker.delete().await;

@@ -129,13 +129,13 @@ fn all(options: &Options) -> Result<()> {
     campaign(options)
 }
 
-/// Runs each parser of untrusted input on changed copies of valid input.
+/// Runs each parser of untrusted input on changed copies of valid input, all at the same time.
 ///
 /// # Errors
 ///
 /// Returns an error if an input causes a panic or allocates too much memory.
 pub fn fuzz(seconds: u32) -> Result<()> {
-    let arguments = ["test", "--workspace", "--test", "hostile", "--", "fuzz::", "--show-output"];
+    let arguments = ["test", "--workspace", "--test", "hostile", "--", "fuzz::", "--show-output", "--test-threads=16"];
     workspace::run("cargo", &arguments, &[("SOAK_TEST_FUZZ_SECONDS", &seconds.to_string())])
 }
 

@@ -1,0 +1,164 @@
+//! Specs that make the operator repeat one long string many times.
+
+use chrono::Utc;
+use serde_json::{Value, json};
+
+use crate::memory::bounded;
+use soak_api::{SoakRun, names, soaktemplate::SoakTemplateSpec};
+use soak_net::{cluster::kubeconfig, request::Networks};
+use soak_plan::{
+    Observations, Plan, Validation,
+    expr::{Condition, Scope, Template, VariableNames, render_json},
+    injection::fields::patched_fields,
+    template,
+};
+
+/// Returns parameters that the API server accepts. The value of `long` has 240 KB.
+fn parameters() -> Value {
+    json!([{"name": "a", "value": "a".repeat(16_000)}, {"name": "long", "value": "${params.a}".repeat(15)}])
+}
+
+/// Returns an expression of 4 KB that takes much memory when it is parsed.
+fn long_expression() -> String {
+    format!("[{}1].size() < 0", "1+1,".repeat(990))
+}
+
+/// Returns copies of an object with different names.
+fn named(count: usize, item: &Value) -> Value {
+    let with_name = |number| {
+        let mut item = item.clone();
+        item["name"] = format!("n{number}").into();
+        item
+    };
+    (0..count).map(with_name).collect()
+}
+
+fn run(parameters: &Value, steps: &Value) -> SoakRun {
+    let run = json!({
+        "metadata": {"name": "a", "namespace": "n", "uid": "u", "finalizers": [names::FINALIZER]},
+        "spec": {"serviceAccountName": "soak", "cycles": 1, "parameters": parameters, "phases": [{"name": "p", "steps": steps}]},
+    });
+    serde_json::from_value(run).unwrap()
+}
+
+fn template(run_spec: Value) -> SoakTemplateSpec {
+    // The first template also allocates the schema.
+    template::validate(&SoakTemplateSpec { parameters: Vec::new(), run_spec: json!({}) }).unwrap();
+    SoakTemplateSpec { parameters: Vec::new(), run_spec }
+}
+
+#[test]
+fn keys_of_manifest_count_towards_its_size() {
+    let scope = Scope::new().with("long", json!("a".repeat(250_000)));
+    let manifest: Value = (0..400).map(|number| (format!("${{long}}{number}"), 0)).collect();
+    assert!(bounded("keys of a manifest", || render_json(&manifest, &scope).is_err()));
+}
+
+#[test]
+fn long_key_is_not_repeated_in_paths() {
+    let nested = (0..60).fold(json!(0), |inner, _| json!([inner]));
+    let manifest = json!({"apiVersion": "v1", "kind": "A", "metadata": {"name": "a"}, "a".repeat(1 << 20): nested});
+    let run = run(&json!([]), &json!([{"name": "s", "apply": {"manifest": manifest}}]));
+    bounded("long key of a manifest", || Plan::parse(&run.spec).map(drop)).unwrap();
+}
+
+#[test]
+fn string_with_many_expressions_is_rejected() {
+    for text in [format!("${{{}}}", long_expression()).repeat(100), "${1 + 1 + 1 + 1}".repeat(50_000)] {
+        let parsed = bounded("string of expressions", || Template::parse(&text, &VariableNames::new(["a"])).map(drop));
+        assert!(parsed.unwrap_err().to_string().contains("all expressions of a string"));
+    }
+}
+
+#[test]
+fn chain_of_parameters_is_not_parsed_at_once() {
+    let expressions = format!("${{{}}}", long_expression()).repeat(2);
+    let parameter =
+        |number| json!({"name": format!("p{number}"), "value": format!("${{params.p{}}}{expressions}", number + 1)});
+    let run = run(&(0..64).map(parameter).collect(), &json!([]));
+    let error = bounded("chain of parameters", || Plan::parse(&run.spec).map(drop)).unwrap_err();
+    assert_eq!(error.path, "spec.parameters");
+}
+
+/// The size limit of the regex crate applies only after it has expanded all classes.
+#[test]
+fn regular_expression_takes_little_memory() {
+    for pattern in [r"\w".repeat(20_000), r"\W".repeat(512), r"\PL".repeat(341)] {
+        let scope = Scope::new().with("pattern", json!(pattern));
+        let condition = Condition::parse("'a'.matches(pattern)", &scope.variable_names()).unwrap();
+        assert!(bounded("regular expression", || condition.evaluate(&scope)).is_err());
+    }
+}
+
+#[test]
+fn parameters_in_names_of_template_are_limited() {
+    let steps = vec![json!({"name": "${params.long}", "sleep": {"duration": "1s"}}); 32];
+    let template = template(json!({"parameters": parameters(), "phases": named(8, &json!({"steps": steps}))}));
+    let run = serde_json::from_value(json!({"serviceAccountName": "soak"})).unwrap();
+    let resolved = bounded("parameters in names", || template::resolve(&template, &run, &[].into()).map(drop));
+    assert!(resolved.unwrap_err().problem.contains("at most"));
+}
+
+/// The API server accepts any content in a template, and the operator checks it without a run.
+#[test]
+fn template_does_not_bypass_limits_of_schema() {
+    let sleep = json!({"sleep": {"duration": "1s"}});
+    let each = json!({"forEach": {"items": vec!["a"; 64]}, "sleep": {"duration": "1s"}});
+    let monitor = json!({"podHealth": {}, "alerts": named(8, &json!({"when": long_expression()}))});
+    for (attack, spec) in [
+        ("long name", json!({"setup": [{"name": "a".repeat(1 << 20), "parallel": named(16, &sleep)}]})),
+        ("many steps", json!({"phases": named(16, &json!({"steps": named(32, &each)}))})),
+        ("many rules", json!({"failureRules": vec![json!({"when": long_expression(), "class": "Transient"}); 100]})),
+        ("many monitors", json!({"monitors": named(3_000, &json!({"podHealth": {}}))})),
+        ("long alerts", json!({"monitors": named(16, &monitor)})),
+    ] {
+        let template = template(spec);
+        let error = bounded(&format!("template with {attack}"), || template::validate(&template)).unwrap_err();
+        assert!(error.problem.contains("at most"), "{attack}: {error}");
+    }
+}
+
+#[test]
+fn long_names_of_objects_do_not_reach_status() {
+    let manifest = json!({"apiVersion": "v1", "kind": "A", "metadata": {"name": "${params.long}".repeat(4)}});
+    let run = run(&parameters(), &json!([{"name": "s", "apply": {"manifest": manifest, "deleteAfter": "Run"}}]));
+    let observations = Observations { validation: Some(Validation::Accepted), ..Observations::default() };
+    let status = soak_engine::decide(Plan::parse(&run.spec).as_ref(), &run, &observations, Utc::now()).status;
+    assert_eq!(status.tracked_objects.len(), 0);
+    assert!(status.current_section.unwrap().failure.unwrap().message.contains("at most"));
+}
+
+#[test]
+fn long_names_are_not_repeated_in_journal() {
+    let long = "a".repeat(500_000);
+    let in_list = |value: u8| {
+        let fields: Value = (0..200).map(|number| (number.to_string(), value)).collect();
+        json!({"spec": [{"name": long, "fields": fields}]})
+    };
+    let nested = |value: u8| json!({&long: (0..100).fold(json!(value), |inner, _| json!({"a": inner}))});
+    for (before, after) in [(in_list(0), in_list(1)), (nested(0), nested(1))] {
+        assert!(bounded("paths of a patch fault", || patched_fields(&after, false, &before, &after).is_err()));
+    }
+}
+
+#[test]
+fn kubeconfig_is_not_expanded() {
+    let aliases = format!("a: &a {{name: {}}}\nusers: [{}]", "a".repeat(100_000), "*a,".repeat(2_000));
+    for text in [aliases, format!("users: [{}]", "{name: a},".repeat(25_000))] {
+        let networks = Networks::default();
+        let read = || futures::FutureExt::now_or_never(kubeconfig::read(text.as_bytes(), &networks));
+        assert!(bounded("kubeconfig", read).unwrap().unwrap_err().to_string().contains("no YAML aliases"));
+    }
+}
+
+/// A schedule parses the spec of its template before the API server has validated it.
+#[test]
+fn long_metric_is_not_repeated_for_each_phase() {
+    let per = format!("steps.s.outputs.{}", "a".repeat(500_000));
+    let check = json!({"name": "c", "metric": "phases.*", "per": per, "statistic": "Ratio", "max": 1});
+    let phases = named(100, &json!({"steps": [{"name": "s", "sleep": {"duration": "1s"}}]}));
+    let spec = json!({"serviceAccountName": "soak", "cycles": 1, "phases": phases, "criteria": {"checks": [check]}});
+    let spec = serde_json::from_value(spec).unwrap();
+    let error = bounded("long metric", || Plan::parse(&spec).map(drop)).unwrap_err();
+    assert_eq!(error.path, "spec.criteria.checks[0].per");
+}
