@@ -3,7 +3,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::outputs;
-use soak_api::names::reason;
+use soak_api::{names::reason, status::OutputValue};
 use soak_net::cluster::pods::{ContainerState, ContainerSummary, PodSummary};
 use soak_plan::observations::{StepObservation, StepResult};
 
@@ -161,7 +161,10 @@ fn main_container_failure(
         "ContainerStatusUnknown" => StepResult::transient(reason::NODE_LOST, "the node could not find the container"),
         "StartError" | "ContainerCannotRun" => StepResult::failed(reason::START_ERROR, first_line(terminated.message)),
         _ => {
-            let details = describe_message(terminated.message);
+            let details = match outputs::parse(terminated.message).unwrap_or_default().get("message") {
+                Some(OutputValue::Text(message)) if !message.trim().is_empty() => describe_message(message),
+                _ => describe_message(terminated.message),
+            };
             StepResult::failed(reason::NON_ZERO_EXIT, format!("exit code {}{details}", terminated.exit_code))
         }
     })

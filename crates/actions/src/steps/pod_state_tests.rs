@@ -286,6 +286,7 @@ fn failure_message_has_last_lines_of_termination_message() {
     };
     assert_eq!(message(""), "exit code 1");
     assert_eq!(message("no leader\n"), "exit code 1: no leader");
+    assert_eq!(message(r#"{"members": 3, "message": "no leader"}"#), "exit code 1: no leader");
     let log = "starting\n  File \"a.py\", line 3\n    main()\n\nValueError: no leader\n";
     assert_eq!(message(log), "exit code 1: File \"a.py\", line 3; main(); ValueError: no leader");
     let log = "{\"level\": \"info\"}\n{\"level\": \"error\", \"msg\": \"no leader\"}\n";
