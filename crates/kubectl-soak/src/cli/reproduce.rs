@@ -173,12 +173,12 @@ impl Inputs {
     fn from_record(record: &CycleRecord, step: &str) -> Self {
         let all = record.phases.iter().flat_map(|phase| phase.steps.iter().map(move |it| (&phase.name, it)));
         let earlier = all.take_while(|(phase, it)| format!("{phase}/{}", it.name) != step);
-        let mut outputs = HashMap::new();
+        let mut outputs: HashMap<(String, String), String> = HashMap::new();
         for (_, step) in earlier {
-            // Expressions reference members of groups without the name of the group.
-            let name = step.name.rsplit('/').next().unwrap_or(&step.name);
+            // As in the run, a step hides the steps of earlier phases that have the same name.
+            outputs.retain(|(name, _), _| *name != step.name);
             for (output, value) in &step.outputs {
-                outputs.entry((name.to_owned(), output.clone())).or_insert_with(|| json!(value).to_string());
+                outputs.insert((step.name.clone(), output.clone()), json!(value).to_string());
             }
         }
         Self { outputs, cycle: record.cycle.to_string() }
@@ -262,6 +262,7 @@ mod tests {
         let steps = [
             step("notes", "Succeeded", json!({"text": "steps['load-test'].outputs.id"})),
             step("load-test", "Succeeded", json!({"rows": 41, "id": "a\"b"})),
+            step("warm-up/web", "Succeeded", json!({"pages": 3})),
             step("checks/rpo", "Failed", json!({})),
         ];
         serde_json::from_value(json!({
@@ -328,6 +329,13 @@ mod tests {
         assert_eq!(spec["roles"], json!({"primary": "hub-b", "secondary": "hub-a"}));
         assert_eq!(spec["parameters"], json!([{"name": "image", "value": "x:0"}]), "tenants can forge records");
         assert_eq!(manifest["metadata"], json!({"generateName": "nightly-rpo-", "namespace": "team"}));
+    }
+
+    #[test]
+    fn reproduced_step_reads_outputs_of_group_members() {
+        let pod = json!({"image": "x", "args": ["${steps['warm-up/web'].outputs.pages}"]});
+        let manifest = reproduce(json!({"name": "rpo", "pod": pod})).unwrap();
+        assert_eq!(manifest["spec"]["phases"][0]["steps"][0]["pod"]["args"], json!(["${3}"]));
     }
 
     #[test]
