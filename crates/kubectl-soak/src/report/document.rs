@@ -228,6 +228,9 @@ pub struct StepReport {
     pub failed: usize,
     /// Number of cycles in which the step succeeded after a retry.
     pub retried: usize,
+    /// Whether the step succeeded in a cycle after it had failed in an earlier one.
+    #[serde(default)]
+    pub intermittent: bool,
     /// Fraction of the cycles in which the step failed. Unset if records are missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub share: Option<Estimate>,

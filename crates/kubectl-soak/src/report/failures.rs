@@ -192,6 +192,7 @@ pub(super) fn unreliable_steps(run: &RunRecords) -> Vec<StepReport> {
                 report.ended += usize::from(failed || succeeded);
                 report.failed += usize::from(failed);
                 report.retried += usize::from(succeeded && step.attempts > 1);
+                report.intermittent |= succeeded && report.failed > 0;
             }
         }
     }

@@ -98,7 +98,7 @@ pub fn missing_faults(report: &Report) -> impl Iterator<Item = String> + '_ {
     })
 }
 
-/// Returns one sentence for each fault that was never injected, and for each important change, drift or correlation.
+/// Returns one sentence for each fault that was never injected, and for each important change, intermittent failure, drift or correlation.
 pub fn findings(report: &Report) -> Vec<String> {
     let mut found: Vec<String> = missing_faults(report).take(5).collect();
     if let Some(baseline) = &report.baseline {
@@ -128,6 +128,9 @@ pub fn findings(report: &Report) -> Vec<String> {
             found.push(format!("No metric differs significantly from {}{parts}.", baseline.run.name));
         }
     }
+    found.extend(report.steps.iter().filter(|step| step.intermittent).take(3).map(|it| {
+        format!("Step {}/{} fails intermittently: in {} of {} stored cycles.", it.phase, it.step, it.failed, it.ended)
+    }));
     let is_unexpected = |metric: &str| !report.allows(metric, Statistic::GrowthPerHour);
     let usage = report.usage.iter().filter(|it| is_unexpected(&format!("monitors.{}.{}", it.monitor, it.resource)));
     found.extend(usage.filter_map(growth).take(5).map(|sentence| format!("{sentence}.")));

@@ -26,8 +26,8 @@ pub(super) fn render(report: &Report) -> String {
         &mut out,
         format_args!("## {sign} {word}: {}/{}\n", escape(&report.run.namespace), escape(&report.run.name)),
     );
-    add_line(&mut out, format_args!("{}\n", escape(&report.summary)));
     add_line(&mut out, format_args!("`{}` {}\n", escape_code(&report.verdict.reason), escape(&report.verdict.message)));
+    add_line(&mut out, format_args!("{}\n", escape(&report.summary)));
     for finding in format::findings(report) {
         add_line(&mut out, format_args!("- {}", escape(&finding)));
     }

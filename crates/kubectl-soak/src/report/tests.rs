@@ -101,6 +101,29 @@ fn failures_with_same_cause_are_grouped() {
 }
 
 #[test]
+fn failure_is_intermittent_only_if_step_succeeds_afterwards() {
+    let finding = |cycles| {
+        let report = create_report(&run("tonight", SampleOptions { cycles, ..FAILING }), None);
+        format::findings(&report).into_iter().find(|finding| finding.contains("intermittently"))
+    };
+    assert_eq!(finding(7), None);
+    assert_eq!(finding(10).unwrap(), "Step verify/check fails intermittently: in 1 of 10 stored cycles.");
+}
+
+#[test]
+fn report_without_cycles_starts_with_cause() {
+    let mut records = run("tonight", SampleOptions::default());
+    records.cycles.clear();
+    let summary = records.summary.as_mut().unwrap();
+    summary.cycles = soak_api::status::CycleCounts::default();
+    summary.verdict.message = "unknown option".into();
+    let files = render_files(&create_report(&records, None), &records, None).unwrap();
+    assert!(file(&files, "report.md").lines().nth(2).unwrap().contains("unknown option"));
+    let lead = file(&files, "report.html").lines().find(|line| line.contains(r#"class="lead""#));
+    assert!(lead.unwrap().contains("unknown option"));
+}
+
+#[test]
 fn tolerated_failures_are_visible_in_all_formats() {
     let mut records = run("tonight", SampleOptions::default());
     let retried = &mut records.cycles[0].phases[0].steps[0];
