@@ -63,8 +63,7 @@ pub fn start(layout: &Layout, bin: &Path, path: &str) -> Result<()> {
         apiserver.push(format!("--advertise-address={}", layout.node_address()));
     }
     run("kube-apiserver", apiserver)?;
-    let daemons = ["etcd", "kube-apiserver"].map(|name| Daemon::new(layout, name));
-    wait("the API server", LIMIT, &daemons, || kubectl(layout, bin, &["get", "--raw", "/readyz"]))?;
+    wait_until_ready(layout, bin)?;
     let mut manager = vec![
         format!("--kubeconfig={directory}/kube-controller-manager.kubeconfig"),
         format!("--service-account-private-key-file={directory}/pki/sa.key"),
@@ -108,4 +107,10 @@ pub fn kubectl(layout: &Layout, bin: &Path, arguments: &[&str]) -> bool {
         .stderr(Stdio::null())
         .status()
         .is_ok_and(|status| status.success())
+}
+
+/// Waits until the API server is ready.
+pub fn wait_until_ready(layout: &Layout, bin: &Path) -> Result<()> {
+    let daemons = ["etcd", "kube-apiserver"].map(|name| Daemon::new(layout, name));
+    wait("the API server", LIMIT, &daemons, || kubectl(layout, bin, &["get", "--raw", "/readyz"]))
 }

@@ -125,9 +125,9 @@ pub fn up(options: &Options) -> Result<Running> {
     let bin = tools::build(&[tools::CONTROL_PLANE, extra].concat())?;
     let layout = Layout::load_or_create(&options.name, mode)?;
     let running = Running { kubeconfig: layout.kubeconfig(), kubectl: bin.join("kubectl"), layout: layout.clone() };
-    if daemons(&layout).iter().all(|name| Daemon::new(&layout, name).pid().is_some())
-        && control_plane::kubectl(&layout, &bin, &["get", "--raw", "/readyz"])
-    {
+    if daemons(&layout).iter().all(|name| Daemon::new(&layout, name).pid().is_some()) {
+        // A busy API server can fail a single check, so wait instead of deleting the cluster.
+        control_plane::wait_until_ready(&layout, &bin)?;
         return Ok(running);
     }
     eprintln!("starting cluster {} ({})", layout.name, layout.mode.as_str());
