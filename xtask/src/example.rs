@@ -11,8 +11,10 @@ use anyhow::{Context, Result, bail};
 use serde_json::{Value, json};
 
 use crate::{
+    ci_soak,
     cluster::Running,
     existing_cluster::ExistingCluster,
+    hub_switchover,
     image::{self, ImageSpec},
     kubectl::Kubectl,
     operator::Operator,
@@ -101,8 +103,9 @@ const VOLUMES: &str = "/var/lib/soak-examples";
 /// Returns the example with this name.
 pub fn find(name: &str) -> Result<&'static Example> {
     EXAMPLES.iter().find(|example| example.name == name).with_context(|| {
-        let names: Vec<&str> = EXAMPLES.iter().map(|example| example.name).collect();
-        format!("example {name} does not exist; must be one of {}, {}", names.join(", "), crate::hub_switchover::NAME)
+        let names: Vec<&str> =
+            EXAMPLES.iter().map(|example| example.name).chain([ci_soak::NAME, hub_switchover::NAME]).collect();
+        format!("example {name} does not exist; must be one of {}", names.join(", "))
     })
 }
 

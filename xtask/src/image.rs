@@ -57,14 +57,27 @@ impl ImageSpec {
     /// # Errors
     ///
     /// Returns an error if `strip` or `ldd` fails.
-    pub fn program(mut self, binary: &Path, path: &str) -> Result<Self> {
+    pub fn program(self, binary: &Path, path: &str) -> Result<Self> {
         let stripped = binary.with_extension("stripped");
         output("strip", &[Path::new("-o"), &stripped, binary])?;
+        self.file(&stripped, path, 0o755).libraries(binary)
+    }
+
+    /// Adds the libraries that a program or another library loads.
+    pub fn libraries(mut self, binary: &Path) -> Result<Self> {
         // Each line is `NAME => PATH (ADDRESS)`, or `PATH (ADDRESS)` for the loader.
         for library in output("ldd", &[binary])?.split_whitespace().filter(|word| word.starts_with('/')) {
             self = self.file(Path::new(library), library.trim_start_matches('/'), 0o755);
         }
-        Ok(self.file(&stripped, path, 0o755))
+        Ok(self)
+    }
+
+    /// Adds all files below a directory.
+    pub fn directory(mut self, source: &Path, path: &str) -> Result<Self> {
+        for file in files(source)? {
+            self = self.file(&file, &Path::new(path).join(file.strip_prefix(source)?).to_string_lossy(), 0o644);
+        }
+        Ok(self)
     }
 
     /// Adds a symbolic link.
@@ -94,6 +107,17 @@ impl ImageSpec {
         self.user = Some(uid);
         self
     }
+}
+
+/// Returns the sorted paths of all files below a directory.
+pub fn files(directory: &Path) -> Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(directory).with_context(|| format!("failed to read {}", directory.display()))? {
+        let path = entry?.path();
+        found.extend(if path.is_dir() { files(&path)? } else { vec![path] });
+    }
+    found.sort();
+    Ok(found)
 }
 
 fn output(program: &str, arguments: &[&Path]) -> Result<String> {

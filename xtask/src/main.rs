@@ -2,6 +2,7 @@
 
 mod audit;
 mod bench;
+mod ci_soak;
 mod cluster;
 mod demo;
 mod example;
@@ -14,6 +15,7 @@ mod kubectl;
 mod manifests;
 mod operator;
 mod operator_image;
+mod python;
 mod raft;
 mod reference;
 mod suite;
@@ -51,6 +53,9 @@ enum Command {
         /// Scenario to run. Defaults to all scenarios.
         #[arg(long)]
         scenario: Option<String>,
+        /// Duration of the run in hours, instead of the few iterations of a scenario (only ci-soak).
+        #[arg(long, value_parser = ci_soak::parse_hours)]
+        hours: Option<f64>,
         /// Speed up the simulated hubs by a factor of 30 (only hub-switchover).
         #[arg(long)]
         fast: bool,
@@ -155,6 +160,9 @@ fn run(command: Command) -> Result<()> {
         Command::Example { name, fast, cycles, resume, .. } if name == hub_switchover::NAME => {
             println!("{}", hub_switchover::run(&hub_switchover::Options { fast, cycles, resume })?);
             Ok(())
+        }
+        Command::Example { name, cluster, scenario, hours, .. } if name == ci_soak::NAME => {
+            ci_soak::run(&cluster::up(&cluster::Options::named(&cluster))?, scenario.as_deref(), hours)
         }
         Command::Example { name, cluster, scenario, .. } => {
             let example = example::find(&name)?;

@@ -13,7 +13,7 @@ use clap::ValueEnum;
 use serde_json::{Value, json};
 
 use crate::{
-    audit,
+    audit, ci_soak,
     cluster::{self, Running},
     faults, generate, hub_switchover, operator_image, text, tools, toxiproxy, workspace,
 };
@@ -63,7 +63,7 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Also run the whole audit, the example hub-switchover, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Also run the whole audit, the examples ci-soak and hub-switchover, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
     all: bool,
 }
@@ -114,6 +114,9 @@ fn all(options: &Options) -> Result<()> {
         let environment = environment(cluster)?;
         part("tests on a cluster", || on_cluster(&environment))?;
         part("attacks", || hostile(None, &environment))?;
+        if options.all {
+            part("CI soak", || ci_soak::run(cluster, None, None))?;
+        }
         // The operator of the chart watches all namespaces, so no other test can run at the same time.
         part("chart", || run_tests("chart", &[], &environment))
     })?;

@@ -183,8 +183,13 @@ fn kubernetes_version(directory: &Path) -> Result<String> {
 
 /// Installs missing Debian packages of a node. Requires root.
 pub fn install_packages() -> Result<()> {
+    install(PACKAGES)
+}
+
+/// Installs the Debian packages whose file does not exist. Requires root.
+pub fn install(packages: &[(&str, &str)]) -> Result<()> {
     let missing: Vec<&str> =
-        PACKAGES.iter().filter(|(binary, _)| !Path::new(binary).exists()).map(|(_, package)| *package).collect();
+        packages.iter().filter(|(binary, _)| !Path::new(binary).exists()).map(|(_, package)| *package).collect();
     if missing.is_empty() {
         return Ok(());
     }

@@ -224,8 +224,15 @@ mod tests {
     #[test]
     fn examples_of_repository_are_valid() {
         let examples = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples");
-        let directories =
-            ["etcd-rolling-restart", "hub-switchover", "raft-resilience", "raft-resilience/scenarios", "shop"];
+        let directories = [
+            "ci-soak",
+            "ci-soak/scenarios",
+            "etcd-rolling-restart",
+            "hub-switchover",
+            "raft-resilience",
+            "raft-resilience/scenarios",
+            "shop",
+        ];
         let checked = validate(&manifest::read(&directories.map(|directory| examples.join(directory))).unwrap(), false);
         let problems: String = checked.iter().filter(|it| !it.problems.is_empty()).map(Checked::lines).collect();
         assert!(checked.len() > 5 && problems.is_empty(), "{problems}");

@@ -1,0 +1,14 @@
+# `cargo xtask example ci-soak` kills the operator twice during this run.
+apiVersion: soak.dev/v1alpha1
+kind: SoakRun
+metadata: {name: crash, namespace: ci-soak}
+spec:
+  serviceAccountName: soak
+  templateRef: {name: ci-soak}
+  cycles: 6
+  parameters:
+    - {name: pause, value: 0s}
+    - {name: sampleInterval, value: 2s}
+  # In a run of a minute, a few pages of warm-up already exceed the template's 1Mi per hour.
+  criteria:
+    checks: [{name: memory-leak, metric: monitors.memory-bytes, statistic: GrowthPerHour, max: 10Mi}]
