@@ -34,7 +34,7 @@ pub struct Criteria {
     /// criteria. A run with `checks` can fail early, but never succeeds early.
     #[serde(default, skip_serializing_if = "EarlyStop::is_never")]
     pub early_stop: EarlyStop,
-    /// Thresholds for metrics over the whole run. If a check fails, the run fails. If it has too few samples, the run is inconclusive.
+    /// Thresholds for metrics over the whole run. If a check fails, the run fails. If a check has too few samples, the run is inconclusive.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MAX_CHECKS))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
@@ -204,7 +204,7 @@ pub struct Baseline {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub run: Option<String>,
-    /// Number of the latest successful runs of the same schedule, from 1 to 20.
+    /// Number of earlier runs to compare with, from 1 to 20. The operator uses the latest successful runs of the same schedule.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 20))]
     pub last_runs: Option<u8>,

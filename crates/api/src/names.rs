@@ -388,6 +388,8 @@ pub mod event {
         pub const INJECTED: &str = reason::INJECTED;
         /// A fault ended before its deadline, for example because another client reverted it.
         pub const FAULT_ENDED: &str = "FaultEnded";
+        /// Argo CD or Flux manages a target, and may revert the fault before its deadline.
+        pub const MANAGED_BY_GITOPS: &str = "ManagedByGitOps";
         /// A fault is reverted on all targets.
         pub const REVERTED: &str = "Reverted";
         /// The operator fails to revert a fault, and continues to try. The message says why.

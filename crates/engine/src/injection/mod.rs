@@ -29,8 +29,6 @@ use soak_plan::{
     observations::CATCH_UP_TIME,
 };
 
-/// Reason of the event about a target that a GitOps tool may restore.
-const MANAGED_BY_GITOPS: &str = "ManagedByGitOps";
 /// Time that the injection of a fault can take. After it, the fault is reverted.
 const INJECT_TIMEOUT: TimeDelta = TimeDelta::seconds(60);
 /// Time that a deleted injection waits for a Toxiproxy that does not respond. Toxics exist only in the memory of that server.
@@ -198,7 +196,7 @@ impl InjectionMachine<'_> {
                     return self.finish(InjectionPhase::Failed, reason::NO_CHANGE, &message);
                 }
                 if let Some(warning) = warning {
-                    self.emit_event(ObjectEventType::Warning, MANAGED_BY_GITOPS, warning.clone());
+                    self.emit_event(ObjectEventType::Warning, event::MANAGED_BY_GITOPS, warning.clone());
                 }
                 if self.injection.spec.dry_run {
                     let message = "The API server accepted the fault in a dry run; no target was changed";
