@@ -120,6 +120,8 @@ fn expression_allocates_little() {
     for source in [
         format!("({sum}).size() > 1"),
         format!("{sums} > 1"),
+        format!("numbers.map(n, '{}').size() > 1", "a".repeat(4_000)),
+        format!("numbers.map(n, b'{}').size() > 1", "a".repeat(4_000)),
         format!("[{list}].size() > 1"),
         format!("{{1: [{list}]}}.size() > 1"),
         "text.split('').size() > 1".into(),
@@ -380,7 +382,7 @@ fn log_of_binary_data_is_limited() {
 }
 
 /// Starts an S3 server on another thread. It has a large record for each of 20 cycles.
-fn object_store_with_large_records() -> SocketAddr {
+fn object_store_with_large_records(etag_bytes: usize) -> SocketAddr {
     let outputs: BTreeMap<String, u8> = (0..20_000).map(|number| (format!("{number}"), 1)).collect();
     let step = json!({"name": "a".repeat(MEBIBYTE / 4), "state": "Succeeded", "attempts": 1, "outputs": outputs});
     let record = json!({
@@ -410,7 +412,7 @@ fn object_store_with_large_records() -> SocketAddr {
         } else {
             axum::body::Bytes::new()
         };
-        ([("ETag", "1"), ("Last-Modified", "Thu, 01 Jan 2026 00:00:00 GMT")], body)
+        ([("ETag", "1".repeat(etag_bytes)), ("Last-Modified", "Thu, 01 Jan 2026 00:00:00 GMT".into())], body)
     };
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -428,9 +430,7 @@ fn store_run() -> RunRef {
     RunRef { name: "r".into(), namespace: "n".into(), uid: "u".into(), attempt: 1 }
 }
 
-#[test]
-fn object_store_does_not_fill_memory_when_run_ends() {
-    let address = object_store_with_large_records();
+fn connect_store(address: SocketAddr) -> results::ObjectStoreClient {
     let spec = json!({"url": "s3://soak/results", "endpoint": format!("http://{address}"), "secretName": "s"});
     let keys = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"].map(|key| (key.to_owned(), "x".to_owned()));
     let client = TenantClient {
@@ -438,7 +438,21 @@ fn object_store_does_not_fill_memory_when_run_ends() {
         networks: Networks::allow_all(),
     };
     let settings = StoreSettings { tenant_client: Some(client), ..StoreSettings::default() };
-    let store = results::connect(&serde_json::from_value(spec).unwrap(), Some(&keys.into()), &settings).unwrap();
+    results::connect(&serde_json::from_value(spec).unwrap(), Some(&keys.into()), &settings).unwrap()
+}
+
+#[test]
+fn long_etag_of_object_store_is_rejected() {
+    let write = |etag_bytes| {
+        let store = connect_store(object_store_with_large_records(etag_bytes));
+        block_on(store.write_file(&store_run(), "file", Vec::new())).is_ok()
+    };
+    assert_eq!([64, 10_000].map(write), [true, false]);
+}
+
+#[test]
+fn object_store_does_not_fill_memory_when_run_ends() {
+    let store = connect_store(object_store_with_large_records(1));
     bounded("series of an object store", || block_on(store.write_series(&store_run())).unwrap());
     bounded("run log of an object store", || block_on(store.write_run_log(&store_run())).unwrap());
     bounded("index of an object store", || block_on(store.write_index(&store_run(), Utc::now())).unwrap());

@@ -32,6 +32,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_RESPONSE: usize = 6 << 20;
 /// Length to which the body of an error response is truncated, in bytes.
 const MAX_ERROR_BODY: usize = 4_096;
+/// Maximum length of the header `ETag` in bytes. An upload keeps this header for each of its parts.
+const MAX_ETAG: usize = 256;
 
 /// Object stores that a spec can use.
 #[derive(Clone, Debug, Default)]
@@ -305,6 +307,9 @@ impl HttpService for TenantConnector {
             return Err(HttpError::new(HttpErrorKind::Request, refused));
         }
         let (parts, body) = HttpService::call(&self.0.client, request).await?.into_parts();
+        if parts.headers.get("etag").is_some_and(|tag| tag.len() > MAX_ETAG) {
+            return Err(HttpError::new(HttpErrorKind::Decode, TooLarge { limit: MAX_ETAG }));
+        }
         let (mut chunks, mut input) = (body.bytes_stream(), Input::new(MAX_RESPONSE));
         while let Some(chunk) = chunks.try_next().await? {
             if !parts.status.is_success() && input.len() + chunk.len() > MAX_ERROR_BODY {

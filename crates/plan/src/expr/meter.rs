@@ -12,7 +12,7 @@ use std::cell::Cell;
 use cel::{
     ExecutionError,
     common::{
-        ast::{CallExpr, EntryExpr, Expr, IdedExpr, operators},
+        ast::{CallExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators},
         types::{CelBool, CelBytes, CelInt, CelList, CelMap, CelOptional, CelString, CelUInt},
         value::{CowVal, Val},
     },
@@ -238,8 +238,13 @@ pub(super) fn instrument(expr: &mut IdedExpr) {
 }
 
 fn wrap(expr: &mut IdedExpr, function: &str) {
-    // A literal is small, but it can be the length of a large list.
-    if matches!(expr.expr, Expr::Literal(_)) && function != CHARGE_RANGE {
+    // A literal is small, but a loop can copy a string many times, and a number can be the length of a large list.
+    let is_free = match expr.expr {
+        Expr::Literal(LiteralValue::String(_) | LiteralValue::Bytes(_)) => function != CHARGE_COPY,
+        Expr::Literal(_) => function != CHARGE_RANGE,
+        _ => false,
+    };
+    if is_free {
         return;
     }
     let inner = std::mem::take(expr);
