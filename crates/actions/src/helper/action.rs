@@ -90,7 +90,7 @@ pub(super) enum ActionState {
 
 impl NodeTask<'_> {
     fn container(&self) -> ProcessScope<'_> {
-        ProcessScope::Container(strip_runtime(self.container))
+        ProcessScope::Container(self.pod, strip_runtime(self.container))
     }
 
     /// Returns whether there is nothing to revert.

@@ -5,8 +5,8 @@ use std::{fs, path::Path};
 /// Part of a node's processes, identified by the name of a cgroup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ProcessScope<'a> {
-    /// ID of a container.
-    Container(&'a str),
+    /// UID of a pod and ID of its container. The ID alone is not enough, because a tenant may be able to write it into the pod's status.
+    Container(&'a str, &'a str),
     /// UID of a pod. Includes all containers and the sandbox.
     Pod(&'a str),
 }
@@ -16,12 +16,16 @@ impl ProcessScope<'_> {
     /// Docker use with and without systemd.
     pub(super) fn contains(self, cgroup: &str) -> bool {
         let paths = cgroup.lines().filter_map(|line| line.splitn(3, ':').nth(2));
-        paths.flat_map(|path| path.split(['/', ':'])).any(|part| self.matches_part(part))
+        let is_in_pod = match self {
+            Self::Container(pod, _) => Self::Pod(pod).contains(cgroup),
+            Self::Pod(_) => true,
+        };
+        is_in_pod && paths.flat_map(|path| path.split(['/', ':'])).any(|part| self.matches_part(part))
     }
 
     fn matches_part(self, part: &str) -> bool {
         match self {
-            Self::Container(id) => {
+            Self::Container(_, id) => {
                 let part = part.strip_suffix(".scope").unwrap_or(part);
                 // CRI-O's monitor process is not part of the container.
                 let runtime = part.strip_suffix(id).filter(|_| !id.is_empty());
@@ -91,9 +95,12 @@ mod tests {
             // containerd with systemd cgroup names, but a runtime without systemd.
             format!("11:cpu:/system.slice/containerd.service/kubepods-pod{systemd}.slice:cri-containerd:{ID}\n"),
         ] {
-            assert!(ProcessScope::Container(ID).contains(&cgroup), "{cgroup}");
+            assert!(ProcessScope::Container(UID, ID).contains(&cgroup), "{cgroup}");
             assert!(ProcessScope::Pod(UID).contains(&cgroup), "{cgroup}");
-            assert!(!ProcessScope::Container(&ID.replace('9', "8")).contains(&cgroup), "{cgroup}");
+            assert!(!ProcessScope::Container(UID, &ID.replace('9', "8")).contains(&cgroup), "{cgroup}");
+            for forged in [ID, "kubepods.slice"] {
+                assert!(!ProcessScope::Container("other", forged).contains(&cgroup), "{cgroup}");
+            }
             assert!(!ProcessScope::Pod(&UID.replace('0', "1")).contains(&cgroup), "{cgroup}");
         }
     }
@@ -101,15 +108,15 @@ mod tests {
     #[test]
     fn similar_cgroup_names_are_ignored() {
         for cgroup in [
-            format!("0::/kubepods.slice/crio-conmon-{ID}.scope\n"),
-            format!("0::/kubepods/podx/{ID}0\n"),
-            format!("0::/kubepods/podx/0{ID}\n"),
+            format!("0::/kubepods.slice/pod{UID}/crio-conmon-{ID}.scope\n"),
+            format!("0::/kubepods/pod{UID}/{ID}0\n"),
+            format!("0::/kubepods/pod{UID}/0{ID}\n"),
             "0::/\n".to_owned(),
             String::new(),
         ] {
-            assert!(!ProcessScope::Container(ID).contains(&cgroup), "{cgroup}");
+            assert!(!ProcessScope::Container(UID, ID).contains(&cgroup), "{cgroup}");
         }
-        assert!(!ProcessScope::Container("").contains("0::/\n"));
+        assert!(!ProcessScope::Container(UID, "").contains("0::/\n"));
         assert!(!ProcessScope::Pod("").contains("0::/pod/x\n"));
     }
 
@@ -133,7 +140,7 @@ mod tests {
             (Some('T'), Some('S'), None)
         );
         assert_eq!(list_processes(&proc, ProcessScope::Pod(UID)).unwrap(), [7, 8]);
-        assert_eq!(list_processes(&proc, ProcessScope::Container(&format!("8{ID}"))).unwrap(), [8]);
+        assert_eq!(list_processes(&proc, ProcessScope::Container(UID, &format!("8{ID}"))).unwrap(), [8]);
         fs::remove_dir_all(&proc).unwrap();
     }
 }
