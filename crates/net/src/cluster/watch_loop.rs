@@ -16,7 +16,10 @@ use kube::{
 };
 use serde::de::DeserializeOwned;
 
-use super::error::{ApiFailure, Class, classify, classify_status};
+use super::{
+    confirm::Confirmation,
+    error::{ApiFailure, Class, classify, classify_status},
+};
 use soak_api::limits;
 
 /// Maximum duration of a watch request. If a connection is dead, the watch is restarted 5 s later.
@@ -71,6 +74,7 @@ pub(super) async fn watch_objects<K>(
     }
     let mut failures = FailureStreak::default();
     loop {
+        let mut confirmation = Confirmation::default();
         let until = tokio::time::sleep(RELIST_INTERVAL + jitter());
         let mut stream = std::pin::pin!(watcher(api.clone(), config.clone()).take_until(until));
         while let Some(event) = stream.next().await {
@@ -88,7 +92,12 @@ pub(super) async fn watch_objects<K>(
             }
             sink(event);
             if let Some(pause) = pause {
+                let is_denied = failures.class.is_some_and(|class| confirmation.add(class) && !class.is_transient());
                 tokio::time::sleep(pause).await;
+                // A watch can resume without an event, so only a new list shows that a denial has ended.
+                if is_denied {
+                    break;
+                }
             }
         }
     }
@@ -154,5 +163,27 @@ mod tests {
             all[0] < all[19] && all.iter().all(|it| (INITIAL_BACKOFF..=MAX_OUTAGE_BACKOFF * 2).contains(it)),
             "{all:?}"
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn watch_lists_again_after_confirmed_denial() {
+        let allowed_at = tokio::time::Instant::now() + MAX_BACKOFF;
+        let serve = move |request: http::Request<kube::client::Body>| async move {
+            let (code, body) = if !request.uri().to_string().contains("watch=true") {
+                (200, r#"{"metadata": {"resourceVersion": "1"}, "items": []}"#)
+            } else if tokio::time::Instant::now() < allowed_at {
+                (403, r#"{"kind": "Status", "status": "Failure", "code": 403}"#)
+            } else {
+                std::future::pending().await
+            };
+            http::Response::builder().status(code).body(kube::client::Body::from(format!("{body}\n").into_bytes()))
+        };
+        let api = Api::<k8s_openapi::api::core::v1::Pod>::all(kube::Client::new(tower::service_fn(serve), "n"));
+        let mut lists = 0;
+        let watch = watch_objects(api, WatchSelector::default(), |event| {
+            lists += usize::from(matches!(event, Ok(Event::InitDone)));
+        });
+        assert!(tokio::time::timeout(2 * MAX_BACKOFF, watch).await.is_err());
+        assert!(lists > 1, "{lists}");
     }
 }
