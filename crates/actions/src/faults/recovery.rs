@@ -34,6 +34,7 @@ const MIN_HEALTHY_TIME: Duration = Duration::from_secs(3);
 pub struct RecoveryWatch {
     lease: Option<Lease>,
     effect_lease: Option<Lease>,
+    started_at: Option<DateTime<Utc>>,
     unhealthy_at: Option<DateTime<Utc>>,
     healthy_since: Option<(Instant, DateTime<Utc>)>,
 }
@@ -88,13 +89,19 @@ pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -
     {
         return RecoveryState::Unhealthy { message: failure.message };
     }
+    let started_at = *watch.started_at.get_or_insert_with(clock::now);
     let problem = match check_conditions(ctx, recovery, &mut watch.lease, Absence::Fails).await {
-        Ok(None) => return RecoveryState::Unknown,
+        Ok(None) if clock::now() < started_at + CATCH_UP_TIME => return RecoveryState::Unknown,
+        Ok(None) => {
+            return RecoveryState::Unhealthy { message: "the API server has not returned the object yet".into() };
+        }
         Ok(Some(())) => None,
         Err(message) => Some(message),
     };
     if let Some(message) = problem {
-        watch.unhealthy_at = Some(clock::now());
+        if !watch.lease.as_ref().is_some_and(|lease| matches!(lease.lookup(), Lookup::Failed { .. })) {
+            watch.unhealthy_at = Some(clock::now());
+        }
         watch.healthy_since = None;
         return RecoveryState::Unhealthy { message };
     }

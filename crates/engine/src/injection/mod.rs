@@ -450,7 +450,8 @@ impl InjectionMachine<'_> {
             _ => String::new(),
         };
         // The system can have recovered while the operator could not check it.
-        if self.has_reached(self.observations.interrupted_at.map_or(deadline, |at| deadline.max(at + CATCH_UP_TIME))) {
+        let latest = self.observations.interrupted_at.map_or(deadline, |at| deadline.max(at + CATCH_UP_TIME));
+        if self.has_reached(latest) && self.observations.recovery != RecoveryState::Unknown {
             let cause = if detail.is_empty() { String::new() } else { format!(": {detail}") };
             let message = format!(
                 "The fault has ended, but the system was not healthy within {timeout}{cause}{}",

@@ -215,8 +215,8 @@ fn recovery_message_stays_until_next_observation() {
     );
     let mut unseen = world.clone();
     unseen.advance_time(TimeDelta::minutes(1));
-    let message = unseen.decide(&InjectionObservations::default()).status.message;
-    assert_eq!(message, "The fault has ended, but the system was not healthy within 1m");
+    let effects = unseen.decide(&InjectionObservations::default()).effects;
+    assert_eq!(effects, [InjectionEffect::CheckRecovery], "no system fails without a check");
     world.settle();
     assert_eq!(reason_and_message(&world.status()), (reason::RECOVERING, "ill"));
     assert_eq!(conditions(&world), [True, True, False]);
@@ -237,12 +237,13 @@ fn recovery_during_downtime_of_operator_neither_fails_nor_is_measured() {
     let decide = |world: &World, recovery| {
         world.decide(&InjectionObservations { recovery, interrupted_at: Some(at), ..InjectionObservations::default() })
     };
-    assert_eq!(decide(&world, RecoveryState::Unknown).effects, [InjectionEffect::CheckRecovery]);
+    let unhealthy = RecoveryState::Unhealthy { message: "connecting".into() };
+    assert_eq!(decide(&world, unhealthy.clone()).effects, [InjectionEffect::CheckRecovery]);
     let status = decide(&world, RecoveryState::Healthy { at, unhealthy_at: None }).status;
     assert_eq!((status.phase, status.time_to_recover_seconds), (InjectionPhase::Recovered, None));
     assert!(status.message.contains("unknown, because the operator was down"), "{}", status.message);
     world.advance_time(TimeDelta::seconds(10));
-    for recovery in [RecoveryState::Unknown, RecoveryState::Healthy { at: world.now, unhealthy_at: Some(at) }] {
+    for recovery in [unhealthy, RecoveryState::Healthy { at: world.now, unhealthy_at: Some(at) }] {
         assert_eq!(decide(&world, recovery).status.reason, reason::NOT_RECOVERED);
     }
 }
