@@ -648,6 +648,7 @@ async fn revert_restores_fields_that_api_server_has_changed() {
             pod(json!({"containers": [{"name": "c", "readinessProbe": {"tcpSocket": {"port": 1}}}]})),
         ),
         (deployment("account"), pod(json!({"serviceAccountName": "none"}))),
+        (deployment("alias"), pod(json!({"serviceAccount": "none"}))),
         (deployment("strategy"), json!({"strategy": {"type": "RollingUpdate"}})),
         (service, json!({"type": "ClusterIP"})),
     ] {

@@ -122,8 +122,12 @@ pub fn journal_fields(before: &Value, after: &Value, touched: &[String]) -> Vec<
 }
 
 /// Fields, each with another field of the same object that the API server sets or removes with it.
-const DEPENDENT_FIELDS: [(&str, &str); 3] =
-    [("serviceAccountName", "serviceAccount"), ("type", "rollingUpdate"), ("sessionAffinity", "sessionAffinityConfig")];
+const DEPENDENT_FIELDS: [(&str, &str); 4] = [
+    ("serviceAccountName", "serviceAccount"),
+    ("serviceAccount", "serviceAccountName"),
+    ("type", "rollingUpdate"),
+    ("sessionAffinity", "sessionAffinityConfig"),
+];
 
 /// Returns the paths that the API server changes together with the `touched` ones. A revert must restore them too.
 fn dependent_paths(before: &Value, after: &Value, touched: &[String]) -> Vec<String> {
