@@ -217,6 +217,10 @@ pub fn merge_patch_paths(patch: &Value) -> Vec<String> {
 
 fn collect_paths(value: &Value, path: String, paths: &mut Vec<String>) {
     match value {
+        // These directives of a strategic merge patch also remove fields that the patch doesn't name.
+        Value::Object(fields) if fields.contains_key("$patch") || fields.contains_key("$retainKeys") => {
+            paths.push(path);
+        }
         Value::Object(fields) if !fields.is_empty() => {
             for (name, field) in fields {
                 collect_paths(field, format!("{path}/{}", escape(name)), paths);

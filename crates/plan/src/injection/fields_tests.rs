@@ -400,3 +400,10 @@ fn added_item_is_left_behind_unless_other_client_replaced_all_values() {
     assert!(is_left_behind(&changes[0], &object("bad", "Never")));
     assert!(!is_left_behind(&changes[0], &object("theirs", "Never")));
 }
+
+#[test]
+fn directive_of_strategic_patch_affects_its_whole_object() {
+    for patch in [json!({"$patch": "replace", "a": 1}), json!({"$retainKeys": ["a"], "a": 1})] {
+        assert_eq!(merge_patch_paths(&json!({"selector": patch})), ["/selector"]);
+    }
+}
