@@ -99,8 +99,8 @@ pub struct Step {
     #[serde(default, skip_serializing_if = "is_false")]
     pub background: bool,
     /// CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object
-    /// exists. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead.
-    /// `pendingTimeout` limits the wait.
+    /// exists and, for a Job, a pod is ready. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe
+    /// of its first container instead. `pendingTimeout` limits the wait.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub ready_condition: Option<String>,
