@@ -10,9 +10,10 @@ use serde_json::Value;
 
 use super::{Duration, FailureInjection, SoakRun, duration};
 
-/// Fields whose strings are names that the operator reads before it evaluates expressions. Other strings without a pattern can contain
-/// expressions, or are expressions.
-const NAMES: [&str; 6] = ["cluster", "kubeconfigSecretRef", "phase", "roles", "secretName", "subresource"];
+/// Fields whose strings are names or thresholds that the operator reads before it evaluates expressions. Other strings without a pattern
+/// can contain expressions, or are expressions.
+const NAMES: [&str; 8] =
+    ["baseline", "checks", "cluster", "kubeconfigSecretRef", "phase", "roles", "secretName", "subresource"];
 
 static RUN: LazyLock<Fields> = LazyLock::new(|| Fields::from_spec(&SoakRun::crd()));
 static INJECTION: LazyLock<Fields> = LazyLock::new(|| Fields::from_spec(&FailureInjection::crd()));
@@ -151,7 +152,7 @@ impl Fields {
     /// Returns the fields of a schema. `is_name` says whether its strings are names, see [`NAMES`].
     fn of(schema: &JSONSchemaProps, is_name: bool) -> Self {
         if schema.x_kubernetes_preserve_unknown_fields == Some(true) {
-            return Self::Any;
+            return if is_name { Self::Constant(ConstantType::String) } else { Self::Any };
         }
         match (&schema.properties, &schema.items, &schema.additional_properties) {
             (Some(fields), _, _) => {

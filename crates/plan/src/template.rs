@@ -393,6 +393,8 @@ mod tests {
         template.run_spec["failurePolicy"] =
             json!({"maxFailures": "${params.size}", "stopOnFailure": "${params.loud}"});
         template.run_spec["mutex"] = json!({"name": "hub-${params.mode}"});
+        template.run_spec["criteria"] =
+            json!({"checks": [{"name": "c", "metric": "cycle", "statistic": "Max", "max": "${params.pause}"}]});
         template.run_spec["phases"][0]["steps"] = json!([
             {"name": "${params.mode}", "background": "${params.loud}", "timeout": "${params.pause}", "sleep": {"duration": "${params.pause}"}},
             {"name": "load", "retry": {"limit": "${params.size}"}, "pod": {"image": "${params.image}", "args": ["${params.size}"]}},
@@ -406,6 +408,7 @@ mod tests {
         assert_eq!((spec.cycles, spec.active_deadline), (Some(50), Some(Duration::from_secs(5 * 3_600))));
         assert_eq!((spec.failure_policy.max_failures, spec.failure_policy.stop_on_failure), (Some(5), true));
         assert_eq!(spec.mutex.unwrap().name, "hub-fast");
+        assert_eq!(spec.criteria.checks[0].max, Some(json!("30s")));
         let [sleep, load] = &spec.phases[0].steps[..] else { panic!("{:#?}", spec.phases) };
         assert_eq!(
             (sleep.name.as_str(), sleep.background, sleep.body.timeout),
