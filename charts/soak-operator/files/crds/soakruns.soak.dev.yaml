@@ -1315,7 +1315,7 @@ spec:
                       - message: image or template is required
                         rule: has(self.image) || has(self.template)
                     readyCondition:
-                      description: CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object exists. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead. `pendingTimeout` limits the wait.
+                      description: CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object exists and, for a Job, a pod is ready. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead. `pendingTimeout` limits the wait.
                       maxLength: 4096
                       minLength: 1
                       nullable: true
@@ -1603,7 +1603,7 @@ spec:
                         maxItems: 4
                         type: array
                       lastRuns:
-                        description: Number of the latest successful runs of the same schedule, from 1 to 20.
+                        description: Number of earlier runs to compare with, from 1 to 20. The operator uses the latest successful runs of the same schedule.
                         maximum: 20.0
                         minimum: 1.0
                         nullable: true
@@ -1622,7 +1622,7 @@ spec:
                         type: string
                     type: object
                   checks:
-                    description: Thresholds for metrics over the whole run. If a check fails, the run fails. If it has too few samples, the run is inconclusive.
+                    description: Thresholds for metrics over the whole run. If a check fails, the run fails. If a check has too few samples, the run is inconclusive.
                     items:
                       description: Thresholds for a statistic of a metric over the whole run.
                       properties:
@@ -3648,7 +3648,7 @@ spec:
                             - message: image or template is required
                               rule: has(self.image) || has(self.template)
                           readyCondition:
-                            description: CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object exists. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead. `pendingTimeout` limits the wait.
+                            description: CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object exists and, for a Job, a pod is ready. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead. `pendingTimeout` limits the wait.
                             maxLength: 4096
                             minLength: 1
                             nullable: true
@@ -5259,7 +5259,7 @@ spec:
                       - message: image or template is required
                         rule: has(self.image) || has(self.template)
                     readyCondition:
-                      description: CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object exists. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead. `pendingTimeout` limits the wait.
+                      description: CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object exists and, for a Job, a pod is ready. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead. `pendingTimeout` limits the wait.
                       maxLength: 4096
                       minLength: 1
                       nullable: true
