@@ -3,6 +3,7 @@
 use std::{
     path::{Path, PathBuf},
     process::Command,
+    thread,
 };
 
 use anyhow::{Context, Result, bail};
@@ -42,7 +43,11 @@ pub fn run(options: Options) -> Result<()> {
         eprintln!(
             "1. Starting a Kubernetes cluster on this machine. The first start builds it, which takes some time."
         );
-        let cluster = cluster::up(&cluster::Options::named(CLUSTER))?;
+        let cluster = thread::scope(|scope| {
+            // The build uses the processors while the cluster waits for downloads. The run repeats a failed build and reports its error.
+            scope.spawn(|| workspace::binary("soak-operator"));
+            cluster::up(&cluster::Options::named(CLUSTER))
+        })?;
         eprintln!("{RUN}");
         let results = example::run(example::find("etcd-rolling-restart")?, &cluster, &log, None)?;
         (results, cluster.kubeconfig, format!("cargo xtask cluster down --name {CLUSTER}"))

@@ -35,6 +35,9 @@ use clap::{Parser, Subcommand};
 struct Arguments {
     #[command(subcommand)]
     command: Command,
+    /// Version of Kubernetes from conda-forge, such as 1.30.3. Requires micromamba. By default, tests and benchmarks build Kubernetes from source.
+    #[arg(long, global = true, value_name = "VERSION")]
+    kubernetes: Option<String>,
 }
 
 #[derive(Subcommand)]
@@ -143,7 +146,7 @@ enum ClusterCommand {
 }
 
 fn main() -> ExitCode {
-    match run(Arguments::parse().command) {
+    match run(Arguments::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error:#}");
@@ -152,7 +155,12 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(command: Command) -> Result<()> {
+fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
+    if let Some(version) = kubernetes {
+        tools::select_kubernetes(&version);
+    } else if matches!(command, Command::Demo(_) | Command::Example { .. }) {
+        tools::prefer_prebuilt_kubernetes()?;
+    }
     match command {
         Command::Demo(options) => demo::run(options),
         Command::Fuzz { seconds } => suite::fuzz(seconds),

@@ -4,6 +4,7 @@ use std::{
     env, fs,
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    sync::OnceLock,
     thread,
     time::{Duration, Instant},
 };
@@ -61,6 +62,24 @@ const PACKAGES: &[(&str, &str)] = &[
 ];
 /// Maximum number of attempts to download Go modules.
 const DOWNLOAD_ATTEMPTS: u32 = 4;
+/// Latest version of Kubernetes on conda-forge.
+const PREBUILT_KUBERNETES: &str = "1.34.3";
+
+/// Version of Kubernetes that this process installs from conda-forge. If it is unset, Kubernetes is built from source.
+static KUBERNETES: OnceLock<String> = OnceLock::new();
+
+/// Selects a version of Kubernetes from conda-forge. Only the first call has an effect.
+pub fn select_kubernetes(version: &str) {
+    KUBERNETES.get_or_init(|| version.to_owned());
+}
+
+/// Selects Kubernetes from conda-forge if that saves a build, and if micromamba is installed.
+pub fn prefer_prebuilt_kubernetes() -> Result<()> {
+    if !binary_of(find("kube-apiserver")?)?.exists() && is_installed("micromamba") {
+        select_kubernetes(PREBUILT_KUBERNETES);
+    }
+    Ok(())
+}
 
 /// Returns the cache directory, which all checkouts share.
 pub fn cache() -> PathBuf {
@@ -72,29 +91,35 @@ pub fn cache() -> PathBuf {
 /// Returns the path of a Go program. Builds it if it is missing or outdated.
 pub fn path(name: &str) -> Result<PathBuf> {
     let tool = find(name)?;
-    let (directory, digest) = (workspace::root().join("xtask/go").join(tool.module), source_digest(tool)?);
-    let binary = cache().join("bin").join(format!("{name}-{digest}")).join(name);
+    if let Some(version) = KUBERNETES.get().filter(|_| tool.module == "kubernetes") {
+        return install_from_conda("kubernetes", version, name);
+    }
+    let binary = binary_of(tool)?;
     if !binary.exists() {
+        eprintln!("building {name}");
+        let (start, directory) = (Instant::now(), workspace::root().join("xtask/go").join(tool.module));
         build_one(tool, &directory, &binary).with_context(|| format!("failed to build {name}"))?;
+        eprintln!("  {name}: {:.0} s", start.elapsed().as_secs_f64());
     }
     Ok(binary)
 }
 
-/// Builds missing and outdated programs, and prints progress to stderr. Returns a directory with links to all programs.
+/// Returns the path that a Go program has after it was built.
+fn binary_of(tool: &Tool) -> Result<PathBuf> {
+    Ok(cache().join("bin").join(format!("{}-{}", tool.name, source_digest(tool)?)).join(tool.name))
+}
+
+/// Returns the directory with links to the programs.
+pub fn links() -> PathBuf {
+    cache().join("bin").join(KUBERNETES.get().map_or("current", String::as_str))
+}
+
+/// Builds missing and outdated programs, and prints progress to stderr. Returns the directory with links to them.
 pub fn build(names: &[&str]) -> Result<PathBuf> {
-    let directory = cache().join("bin/current");
+    let directory = links();
     fs::create_dir_all(&directory)?;
-    for (index, name) in names.iter().enumerate() {
-        let tool = find(name)?;
-        let exists = cache().join("bin").join(format!("{name}-{}", source_digest(tool)?)).join(name).exists();
-        if !exists {
-            eprintln!("building {name} ({} of {})", index + 1, names.len());
-        }
-        let start = Instant::now();
+    for name in names {
         let binary = path(name)?;
-        if !exists {
-            eprintln!("  {name}: {:.0} s", start.elapsed().as_secs_f64());
-        }
         let link = directory.join(name);
         if fs::read_link(&link).ok().as_deref() != Some(&binary) {
             let _ = fs::remove_file(&link);
@@ -137,12 +162,14 @@ fn build_one(tool: &Tool, directory: &Path, binary: &Path) -> Result<()> {
     let new = binary.with_extension("new");
     fs::create_dir_all(binary.parent().context("the program has no directory")?)?;
     let output = Command::new("go")
-        .args(["build", "-trimpath", "-mod=readonly", "-ldflags", &flags, "-o"])
+        .args(["build", "-trimpath", "-mod=readonly", "-gcflags=all=-dwarf=false", "-ldflags", &flags, "-o"])
         .arg(&new)
         .arg(tool.package)
         .current_dir(directory)
         .env("CGO_ENABLED", "0")
         .env("GOFLAGS", "")
+        // The compiler is faster with fewer garbage collections.
+        .env("GOGC", "400")
         .output()
         .context("failed to start go; install Go 1.26")?;
     if !output.status.success() {
@@ -221,14 +248,26 @@ pub fn prometheus() -> Result<PathBuf> {
 
 /// Returns the command for a program that Debian doesn't have. Installs it from conda-forge unless it is in the PATH.
 pub fn conda(name: &str, version: &str) -> Result<String> {
-    if Command::new(name).arg("--version").output().is_ok() {
-        return Ok(name.to_owned());
-    }
-    let prefix = cache().join(format!("bin/{name}-{version}")).display().to_string();
-    let (binary, package) = (format!("{prefix}/bin/{name}"), format!("{name}={version}"));
-    if !Path::new(&binary).exists() {
-        workspace::run("micromamba", &["create", "--yes", "--prefix", &prefix, "--channel=conda-forge", &package], &[])
-            .with_context(|| format!("failed to install {name}; install either {name} or micromamba"))?;
+    Ok(if is_installed(name) {
+        name.to_owned()
+    } else {
+        install_from_conda(name, version, name)?.display().to_string()
+    })
+}
+
+fn is_installed(program: &str) -> bool {
+    Command::new(program).arg("--version").output().is_ok()
+}
+
+/// Returns the path of a program from a package of conda-forge. Installs the package if it is missing.
+fn install_from_conda(package: &str, version: &str, program: &str) -> Result<PathBuf> {
+    let prefix = cache().join(format!("bin/{package}-{version}"));
+    let binary = prefix.join("bin").join(program);
+    if !binary.exists() {
+        eprintln!("installing {package} {version} from conda-forge");
+        let (prefix, spec) = (format!("--prefix={}", prefix.display()), format!("{package}={version}"));
+        workspace::run("micromamba", &["create", "--quiet", "--yes", &prefix, "--channel=conda-forge", &spec], &[])
+            .with_context(|| format!("failed to install {package} {version} with micromamba"))?;
     }
     Ok(binary)
 }

@@ -1,4 +1,4 @@
-//! Kubernetes clusters for tests and demos, built from source. They run as processes on this machine
+//! Kubernetes clusters for tests and demos. They run as processes on this machine
 //! (docs/development/local-cluster.md).
 
 mod control_plane;
@@ -64,7 +64,7 @@ impl Running {
         if self.layout.mode != Mode::Node {
             bail!("cluster {} has no real node, so it can't load images", self.layout.name);
         }
-        node::load(&self.layout, &tools::build(tools::NODE)?, tar)
+        node::load(&self.layout, &tools::build(&["ctr"])?, tar)
     }
 
     /// Kills a daemon and starts it with the same command line.
@@ -187,11 +187,7 @@ pub fn running(name: &str) -> Result<Running> {
     let layout = Layout::load(name)?.with_context(|| {
         format!("cluster {name} does not exist; start it with `cargo xtask cluster up --name {name}`")
     })?;
-    Ok(Running {
-        kubeconfig: layout.kubeconfig(),
-        kubectl: tools::build(tools::CONTROL_PLANE)?.join("kubectl"),
-        layout,
-    })
+    Ok(Running { kubeconfig: layout.kubeconfig(), kubectl: tools::links().join("kubectl"), layout })
 }
 
 fn daemons(layout: &Layout) -> Vec<&'static str> {
