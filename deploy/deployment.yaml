@@ -97,7 +97,7 @@ spec:
               drop: [ALL]
           resources:
             limits:
-              memory: 512Mi
+              memory: 1Gi
             requests:
               cpu: 50m
               memory: 64Mi

@@ -157,8 +157,8 @@ resources:
     # Memory that the operator requests.
     memory: 64Mi
   limits:
-    # Memory limit of the operator. Half of it is available for large inputs, such as specs and logs.
-    memory: 512Mi
+    # Memory limit of the operator. Should be at least 512Mi. The memory for large inputs, such as specs and logs, grows with it.
+    memory: 1Gi
 
 gitops:
   # Whether to reject runs and injections that Argo CD or Flux applies with ttlAfterFinished. These tools would create

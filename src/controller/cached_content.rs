@@ -36,8 +36,8 @@ impl Content {
         if bytes <= MAX_SHORT_CONTENT {
             return Self::Cached;
         }
-        let mut memory = CacheMemory::for_namespace(metadata.namespace.as_deref().unwrap_or_default());
-        match memory.resize_optional(bytes) {
+        let mut memory = CacheMemory::optional(metadata.namespace.as_deref().unwrap_or_default());
+        match memory.resize(bytes) {
             Ok(()) => Self::Counted(Arc::new(memory)),
             Err(_) => Self::Omitted(parsed_size() + COPIES_WHILE_READING * bytes),
         }

@@ -52,7 +52,7 @@ impl PlanCache {
     /// Caches a plan. If the namespace has no memory left, its oldest plans are removed.
     fn insert(&self, run: &SoakRun, digest: Arc<str>, parsed: PlanResult) {
         let namespace = run.metadata.namespace.as_deref().unwrap_or_default();
-        let mut memory = CacheMemory::for_namespace(namespace);
+        let mut memory = CacheMemory::optional(namespace);
         let bytes = parsed.as_ref().map_or_else(|error| error.problem.len(), |plan| plan.memory);
         let mut plans = self.plans.lock();
         while memory.resize(bytes).is_err() {
@@ -122,7 +122,7 @@ mod tests {
         let victim = run("victim", 1);
         let kept = plans.get(&victim).unwrap();
         // Other caches of the attacker use most of its memory.
-        let mut others = CacheMemory::for_namespace("attacker");
+        let mut others = CacheMemory::optional("attacker");
         others.resize(*BUDGET / 4 - (1 << 20)).unwrap();
         for number in 0..40 {
             let mut large = run(&format!("attacker-{number}"), number);

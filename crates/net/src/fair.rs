@@ -156,7 +156,7 @@ impl FairSemaphore {
     /// Returns `count` permits, or `None` if they exceed the share of the namespace.
     pub fn try_acquire_many(&self, namespace: &str, count: usize) -> Option<FairPermit> {
         let mut permit = self.empty_permit(namespace);
-        permit.resize(count, 1).then_some(permit)
+        permit.resize(count).then_some(permit)
     }
 
     /// Returns a [`FairPermit`] without permits. [`FairPermit::resize`] can add permits.
@@ -206,9 +206,8 @@ impl FairPermit {
         &self.namespace
     }
 
-    /// Changes the number of permits. Returns false and changes nothing if more permits exceed the share of the namespace,
-    /// which is smaller for a larger `weight`: a weight of 1 stands for half of the permits, and 3 for a quarter.
-    pub fn resize(&mut self, count: usize, weight: usize) -> bool {
+    /// Changes the number of permits. Returns false and changes nothing if more permits exceed the share of the namespace.
+    pub fn resize(&mut self, count: usize) -> bool {
         let Inner { state, released } = &*self.semaphore.0;
         let mut state = state.lock();
         let held = state.held.get(&self.namespace).copied().unwrap_or_default();
@@ -217,7 +216,7 @@ impl FairPermit {
             // The rule holds for each permit if it holds for the last one.
             let before_last = count - self.count - 1;
             let free = state.free.saturating_sub(before_last);
-            if !may_take(held.saturating_add(before_last).saturating_mul(weight), free) {
+            if !may_take(held.saturating_add(before_last), free) {
                 return false;
             }
         }
@@ -237,7 +236,7 @@ impl FairPermit {
 
 impl Drop for FairPermit {
     fn drop(&mut self) {
-        self.resize(0, 1);
+        self.resize(0);
     }
 }
 
@@ -329,11 +328,8 @@ mod tests {
         let mut half = semaphore.try_acquire_many("a", 8).unwrap();
         assert!(semaphore.try_acquire("a").is_none() && semaphore.try_acquire_many("b", 5).is_none());
         let quarter = semaphore.try_acquire_many("b", 4).unwrap();
-        assert!(half.resize(2, 1) && !half.resize(usize::MAX, 1) && half.count() == 2);
+        assert!(half.resize(2) && !half.resize(usize::MAX) && half.count() == 2);
         drop((half, quarter));
-        let mut cache = semaphore.empty_permit("a");
-        assert!(cache.resize(4, 3) && !cache.resize(5, 3), "a cache leaves half of the share to other work");
-        assert!(semaphore.try_acquire_many("a", 4).is_some());
         assert!(semaphore.try_acquire_many("a", 0).is_some());
     }
 }

@@ -1,5 +1,8 @@
-//! Memory for large inputs, such as responses and stored objects. Namespaces share one budget, so that the sum of all inputs is
-//! limited and one tenant can't use it up.
+//! Memory for large inputs, such as responses and stored objects. Namespaces share it, so that the sum of all inputs is limited and one
+//! tenant can't use it up.
+//!
+//! Tasks, caches, optional caches and reverts have separate memory. Tasks use all of theirs whenever many of them run, and a cache
+//! can't wait until they have finished.
 
 use std::{
     fmt, fs,
@@ -29,28 +32,31 @@ const MIN_BUDGET: usize = 128 << 20;
 const CONTAINER_LIMIT_FILE: &str = "/sys/fs/cgroup/memory.max";
 /// Maximum time for which a task waits for memory.
 const MAX_WAIT: Duration = Duration::from_secs(20);
-/// See [`FairPermit::resize`]. Caches of a namespace get half of its share, so that its requests don't wait for them.
-const CACHE_WEIGHT: usize = 3;
-/// Optional caches get half of the share of all caches, so that other caches don't wait for them.
-const OPTIONAL_CACHE_WEIGHT: usize = 7;
 
 /// Maximum memory of a target that needs no permit, in bytes. Most objects take less, so their reverts never wait.
 const MAX_SMALL_TARGET: usize = 256 << 10;
 /// Maximum memory of a target, in bytes: a response of an API server and the parsed object.
 const MAX_TARGET_BYTES: usize = (4 << 20) + MAX_TREE;
 
+/// Permits for the inputs of tasks.
 static PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(*BUDGET / BYTES_PER_PERMIT));
+
+/// Permits for caches without which a step or monitor fails.
+static CACHE_PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(*BUDGET / 2 / BYTES_PER_PERMIT));
+
+/// Permits for caches that only save time.
+static OPTIONAL_PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(*BUDGET / 2 / BYTES_PER_PERMIT));
 
 /// Permits for targets of active injections with large objects. They are separate, so that reverts don't wait for other work.
 static TARGET_PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(*BUDGET / 2 / MAX_TARGET_BYTES));
 
-/// Memory of all large inputs together, in bytes: half of the memory limit of the operator's container.
+/// Memory for the inputs of all tasks, in bytes: a quarter of the memory limit of the operator's container.
 pub static BUDGET: LazyLock<usize> = LazyLock::new(|| {
     if test_switches::is_disabled("size-limits") {
         return usize::MAX / 2;
     }
     let limit = fs::read_to_string(CONTAINER_LIMIT_FILE).ok().and_then(|text| text.trim().parse::<usize>().ok());
-    limit.map_or(DEFAULT_BUDGET, |limit| (limit / 2).max(MIN_BUDGET))
+    limit.map_or(DEFAULT_BUDGET, |limit| (limit / 4).max(MIN_BUDGET))
 });
 
 tokio::task_local! {
@@ -158,7 +164,7 @@ async fn acquire_missing(bytes: usize) -> Result<Option<FairPermit>, OutOfMemory
 /// Releases the memory that an input doesn't need. The current task keeps the rest. If it can't, returns the permit.
 fn keep_permit(mut permit: FairPermit, bytes: usize) -> Option<FairPermit> {
     let missing = (bytes / BYTES_PER_PERMIT).saturating_sub(kept_permits());
-    permit.resize(missing.min(permit.count()), 1);
+    permit.resize(missing.min(permit.count()));
     let mut permit = Some(permit);
     let _ = RESERVED.try_with(|permits| permits.lock().extend(permit.take()));
     permit
@@ -237,7 +243,12 @@ pub struct CacheMemory(Option<FairPermit>);
 impl CacheMemory {
     /// Creates a [`CacheMemory`] that counts towards the share of a namespace.
     pub fn for_namespace(namespace: &str) -> Self {
-        Self(Some(PERMITS.empty_permit(namespace)))
+        Self(Some(CACHE_PERMITS.empty_permit(namespace)))
+    }
+
+    /// Creates a [`CacheMemory`] for content that the operator can also read or compute again whenever it needs it.
+    pub fn optional(namespace: &str) -> Self {
+        Self(Some(OPTIONAL_PERMITS.empty_permit(namespace)))
     }
 
     /// Creates a [`CacheMemory`] for the namespace of the current task.
@@ -251,21 +262,8 @@ impl CacheMemory {
     ///
     /// Returns an error and changes nothing if the namespace doesn't get that much.
     pub fn resize(&mut self, bytes: usize) -> Result<(), OutOfMemory> {
-        self.resize_with_weight(bytes, CACHE_WEIGHT)
-    }
-
-    /// Like [`CacheMemory::resize`], for content that the operator can also read again whenever it needs it.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error and changes nothing if the namespace doesn't get that much.
-    pub fn resize_optional(&mut self, bytes: usize) -> Result<(), OutOfMemory> {
-        self.resize_with_weight(bytes, OPTIONAL_CACHE_WEIGHT)
-    }
-
-    fn resize_with_weight(&mut self, bytes: usize, weight: usize) -> Result<(), OutOfMemory> {
         let Some(permit) = &mut self.0 else { return Ok(()) };
-        let resized = permit.resize(bytes / BYTES_PER_PERMIT, weight);
+        let resized = permit.resize(bytes / BYTES_PER_PERMIT);
         if resized { Ok(()) } else { Err(OutOfMemory(permit.namespace().to_owned())) }
     }
 
@@ -293,6 +291,9 @@ mod tests {
             assert!(reserve(all).await.unwrap().is_none());
             assert!(reserve(all).await.unwrap().is_none(), "the next input uses the same memory");
             assert!(PERMITS.try_acquire("kept").is_none());
+            let mut plans = CacheMemory::optional("kept");
+            plans.resize(*BUDGET / 4).unwrap();
+            assert!(CacheMemory::for_namespace("kept").resize(1 << 20).is_ok(), "watches of a busy namespace fail");
         })
         .await;
         let permit = NAMESPACE.scope(namespace(), reserve(all)).await.unwrap();

@@ -25,6 +25,7 @@ const INFRASTRUCTURE: &[&str] = &[
     reason::STOP_TIMEOUT,
     reason::ALREADY_EXISTS,
     reason::TOO_MANY_OBJECTS,
+    reason::OUT_OF_MEMORY,
     reason::INVALID_EXPRESSION,
     reason::ATTEMPT_LOST,
     reason::RESULT_UNKNOWN,

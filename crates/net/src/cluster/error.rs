@@ -36,6 +36,8 @@ pub enum Class {
     WebhookUnavailable,
     /// The object or the request is invalid.
     Invalid,
+    /// The objects exceed the share that their namespace has of the operator's memory.
+    OutOfMemory,
     /// Other failure.
     Other,
 }
@@ -57,6 +59,7 @@ impl Class {
             Self::AdmissionDenied => reason::ADMISSION_DENIED,
             Self::WebhookUnavailable => reason::WEBHOOK_UNAVAILABLE,
             Self::Invalid => reason::INVALID,
+            Self::OutOfMemory => reason::OUT_OF_MEMORY,
             Self::Other => reason::SERVER_ERROR,
         }
     }

@@ -63,8 +63,8 @@ pub(super) struct WatchState {
     replaced_bytes: usize,
     /// Memory that counts towards the share of the namespace.
     memory: CacheMemory,
-    /// Whether the objects exceed this share. All events are then ignored until the next list.
-    too_large: bool,
+    /// Time at which the objects exceeded this share. All events are then ignored until the next list.
+    dropped_at: Option<Instant>,
     /// Runs that wait for an object, by its name and by the lease.
     object_leases: HashMap<String, HashMap<u64, RunRef>>,
     /// Leases of all objects.
@@ -179,7 +179,7 @@ impl WatchState {
     /// Updates an object with a response of the API server, so that [`lookup`](Self::lookup) never returns an older state. Returns the runs
     /// to wake.
     pub(super) fn assume(&mut self, name: &str, answer: ResponseState<'_>, types: &TypeMeta) -> Vec<RunRef> {
-        if !self.has_started() || self.too_large {
+        if !self.has_started() || self.dropped_at.is_some() {
             return Vec::new();
         }
         let parsed = !self.list_leases.is_empty();
@@ -188,9 +188,9 @@ impl WatchState {
         self.check_size()
     }
 
-    /// Returns the time since which the watch has not confirmed a response. While a list is being read, this is the current time.
+    /// Returns the time since which the watch ignores events or has not confirmed a response. While a list is being read, this is the current time.
     pub(super) fn behind_since(&self) -> Option<Instant> {
-        let oldest = self.assumed.oldest_unconfirmed()?;
+        let oldest = self.dropped_at.or_else(|| self.assumed.oldest_unconfirmed())?;
         Some(if self.listing.is_some() { Instant::now() } else { oldest })
     }
 
@@ -235,12 +235,12 @@ impl WatchState {
         if !matches!(event, Event::Init) {
             self.confirmation.reset();
         }
-        if self.too_large && !matches!(event, Event::Init) {
+        if self.dropped_at.is_some() && !matches!(event, Event::Init) {
             return Vec::new();
         }
         match event {
             Event::Init => {
-                (self.replaced_bytes, self.bytes, self.too_large) = (self.bytes, 0, false);
+                (self.replaced_bytes, self.bytes, self.dropped_at) = (self.bytes, 0, None);
                 self.listing = Some(HashMap::new());
                 self.assumed.start_list(!self.synced);
                 Vec::new()
@@ -270,7 +270,7 @@ impl WatchState {
                 let old = self.objects.insert(name.clone(), kept);
                 self.bytes = self.bytes.saturating_sub(old.as_ref().map_or(0, CachedObject::bytes));
                 let runs = self.check_size();
-                if self.too_large { runs } else { self.waiting_runs(&name) }
+                if self.dropped_at.is_some() { runs } else { self.waiting_runs(&name) }
             }
             Event::Delete(object) => {
                 self.failure = None;
@@ -288,13 +288,14 @@ impl WatchState {
         // Both lists are in memory until the new one is complete.
         let bytes = self.bytes + self.replaced_bytes + self.assumed.bytes();
         let Err(error) = self.memory.resize(bytes) else { return Vec::new() };
-        self.too_large = true;
+        (self.dropped_at, self.synced) = (Some(Instant::now()), false);
+        self.assumed.added.notify_one();
         self.objects = HashMap::new();
         self.assumed.clear();
         self.listing = None;
         (self.bytes, self.replaced_bytes) = (0, 0);
         let _ = self.memory.resize(0);
-        self.failure = Some(ApiFailure::definite(Class::Invalid, error.to_string()));
+        self.failure = Some(ApiFailure::definite(Class::OutOfMemory, error.to_string()));
         self.waiting_runs_for(|_| true)
     }
 
@@ -351,7 +352,10 @@ mod tests {
         state.memory = CacheMemory::for_namespace("too-large");
         state.bytes = *crate::memory::BUDGET;
         assert_eq!(state.handle_event(Ok(Event::Apply(object("b", "2"))), &types), [run("one")]);
-        assert!(matches!(state.lookup("a"), Lookup::Failed { transient: false, .. }));
+        assert!(matches!(state.lookup("a"), Lookup::Failed { reason, transient: false, .. } if reason == "OutOfMemory"));
+        assert!(state.behind_since().is_some(), "the watch never restarts");
+        state.handle_event(Err(ApiFailure::definite(Class::Transient, "timeout")), &types);
+        assert!(matches!(state.lookup("a"), Lookup::Failed { .. }), "dropped objects look deleted");
         assert!(state.handle_event(Ok(Event::Apply(object("a", "3"))), &types).is_empty() && state.objects.is_empty());
         for event in [Event::Init, Event::InitApply(object("a", "3")), Event::InitDone] {
             state.handle_event(Ok(event), &types);
