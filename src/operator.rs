@@ -493,7 +493,7 @@ mod tests {
         atomic::{AtomicBool, AtomicUsize, Ordering},
     };
 
-    use soak_plan::expr::{Condition, Scope};
+    use soak_plan::expr::{Condition, Scope, render_json};
 
     use serde_json::json;
 
@@ -535,5 +535,17 @@ mod tests {
             other.abort();
         });
         assert!(turns.load(Ordering::SeqCst) > 0, "the expression blocked the only worker thread");
+    }
+
+    /// The calling thread would keep the finished part of the manifest while it waits for the next expression.
+    #[test]
+    fn manifest_with_slow_expressions_takes_no_memory_on_waiting_thread() {
+        blocking::set_runner(run_with_low_priority);
+        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
+        let manifest = json!(["${long}", "${[1].map(x, x)}"]);
+        let scope = Scope::new().with("long", json!("a".repeat(500_000)));
+        let render = || assert!(render_json(&manifest, &scope).is_ok());
+        let allocated = runtime.block_on(async { allocation_counter::measure(render) });
+        assert!(allocated.bytes_total < 100_000, "{allocated:?}");
     }
 }

@@ -136,12 +136,12 @@ pub async fn collect(
         return Ok(BTreeMap::new());
     }
     let cache = ctx.caches.get(run.metadata.uid.as_deref().unwrap_or_default());
-    let clusters = cache.connections().clusters(&ctx.clusters);
+    let clusters = cache.connections.clusters(&ctx.clusters);
     let since = Instant::now();
     while !clusters.all().all(|(_, cluster)| cluster.pods.is_synced()) && since.elapsed() < SYNC_TIMEOUT {
         sleep(POLL_INTERVAL).await;
     }
-    let artifacts = cache.artifacts();
+    let artifacts = &cache.artifacts;
     let attempt = run.status.as_ref().map_or(0, |status| status.attempt);
     let mut without_reader = POD_DELETED;
     while !start_readers(artifacts, ctx, run, &clusters, true) {
@@ -502,7 +502,7 @@ mod tests {
             let share = u32::try_from(*soak_net::memory::BUDGET / 4 / WAITING_BYTES).unwrap();
             let ctx = start_with_pods(share + 1, |_| 1).await;
             let (artifacts, run) = (Artifacts::default(), run(1, 0));
-            let clusters = ctx.caches.get("u").connections().clusters(&ctx.clusters);
+            let clusters = ctx.caches.get("u").connections.clusters(&ctx.clusters);
             let kept =
                 allocation_counter::measure(|| assert!(!start_readers(&artifacts, &ctx, &run, &clusters, false)));
             let readers = (1..=share + 1).filter(|number| artifacts.contains(&format!("p{number}"))).count();
@@ -521,14 +521,14 @@ mod tests {
         const CYCLES: u32 = 5;
         let ctx = start_with_pods(CYCLES, |number| number).await;
         let cache = ctx.caches.get("u");
-        let clusters = cache.connections().clusters(&ctx.clusters);
+        let clusters = cache.connections.clusters(&ctx.clusters);
         let kept = allocation_counter::measure(|| {
             for run in (1..=CYCLES).map(|cycle| run(cycle, 5_000)) {
-                start_readers(cache.artifacts(), &ctx, &run, &clusters, false);
-                streams::follow_logs(cache.streams(), &ctx, &run, &clusters);
+                start_readers(&cache.artifacts, &ctx, &run, &clusters, false);
+                streams::follow_logs(&cache.streams, &ctx, &run, &clusters);
             }
         });
-        assert!((1..=CYCLES).all(|cycle| cache.artifacts().contains(&format!("p{cycle}"))));
+        assert!((1..=CYCLES).all(|cycle| cache.artifacts.contains(&format!("p{cycle}"))));
         assert!(kept.bytes_current < 8 << 20, "{kept:?}");
     }
 }

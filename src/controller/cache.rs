@@ -84,11 +84,22 @@ struct Inner {
 
 /// Cache of one run.
 #[derive(Default)]
-pub struct RunCache(Mutex<Inner>, Connections, LogStreams, Artifacts, ReconcileFailures);
+pub struct RunCache {
+    inner: Mutex<Inner>,
+    /// Connections to other clusters.
+    pub connections: Connections,
+    /// Logs that the operator follows.
+    pub streams: LogStreams,
+    /// Artifacts that the operator uploads.
+    pub artifacts: Artifacts,
+    /// Lock of the task that reads the Secrets for the redactor.
+    pub reading_secrets: tokio::sync::Mutex<()>,
+    failures: ReconcileFailures,
+}
 
 impl AsRef<ReconcileFailures> for RunCache {
     fn as_ref(&self) -> &ReconcileFailures {
-        &self.4
+        &self.failures
     }
 }
 
@@ -114,17 +125,17 @@ pub struct CachedObservations {
 impl RunCache {
     /// Returns the time at which this process began to observe the run.
     pub fn observed_since(&self) -> DateTime<Utc> {
-        *self.0.lock().observed_since.get_or_insert_with(clock::now)
+        *self.inner.lock().observed_since.get_or_insert_with(clock::now)
     }
 
     /// Returns the run as the operator wrote it last, unless the watch has returned a newer version.
     pub fn latest(&self, cached: &ObjectMeta) -> Option<Arc<SoakRun>> {
-        self.0.lock().latest.clone().filter(|written| resource_version(&written.metadata) >= resource_version(cached))
+        self.inner.lock().latest.clone().filter(|written| resource_version(&written.metadata) >= resource_version(cached))
     }
 
     /// Drops the parsed run if the watch cache contains the same version, because idle runs should need little memory.
     pub fn drop_parsed_run(&self, cached: &ObjectMeta) {
-        let mut inner = self.0.lock();
+        let mut inner = self.inner.lock();
         if inner.latest.as_ref().is_some_and(|written| resource_version(&written.metadata) <= resource_version(cached))
         {
             inner.latest = None;
@@ -133,7 +144,7 @@ impl RunCache {
 
     /// Stores the run that a write returned. For a new run attempt, removes the observations of the previous one.
     pub fn record_write(&self, run: Arc<SoakRun>) {
-        let mut inner = self.0.lock();
+        let mut inner = self.inner.lock();
         let attempt = run.status.as_ref().map_or(0, |status| status.attempt);
         if attempt != inner.attempt {
             let (running_tasks, redactor) = (std::mem::take(&mut inner.running_tasks), inner.redactor.take());
@@ -146,12 +157,12 @@ impl RunCache {
         let pending = run.status.iter().flat_map(|status| &status.notifications.pending);
         inner.settled_notifications.retain(|id| pending.clone().any(|notification| notification.id == *id));
         inner.latest = Some(run);
-        self.4.clear();
+        self.failures.clear();
     }
 
     /// Stores the run that the API server returned after a conflict.
     pub fn record_conflict(&self, stored: SoakRun) {
-        self.0.lock().latest = Some(Arc::new(stored));
+        self.inner.lock().latest = Some(Arc::new(stored));
     }
 
     /// Drops the run after an error, so that the next reconcile uses the version of the watch.
@@ -159,14 +170,14 @@ impl RunCache {
     /// Also removes the result of a validation that has to be repeated. Otherwise, an outage of the API server could
     /// end a run that waits for a permission or an object.
     pub fn record_error(&self) {
-        let mut inner = self.0.lock();
+        let mut inner = self.inner.lock();
         inner.latest = None;
         inner.validation.take_if(|(_, answer)| matches!(answer, Validation::NotYet { .. }));
     }
 
     /// Returns the cached observations. Includes the result of the validation only if it applies to `key`.
     pub fn observations(&self, key: &ValidationKey) -> CachedObservations {
-        let inner = self.0.lock();
+        let inner = self.inner.lock();
         CachedObservations {
             validation: inner.validation.as_ref().filter(|(of, _)| of == key).map(|(_, answer)| answer.clone()),
             record: inner.record.clone().unwrap_or_default(),
@@ -181,27 +192,27 @@ impl RunCache {
 
     /// Stores the reason if the object store has lost records.
     pub fn set_record_problem(&self, problem: Option<String>) {
-        self.0.lock().forwarding.failure = problem;
+        self.inner.lock().forwarding.failure = problem;
     }
 
     /// Replaces the size of the logs and artifacts in the object store, and returns the previous one. `None` means that it is unknown.
     pub fn replace_step_file_bytes(&self, bytes: Option<u64>) -> Option<u64> {
-        std::mem::replace(&mut self.0.lock().step_file_bytes, bytes)
+        std::mem::replace(&mut self.inner.lock().step_file_bytes, bytes)
     }
 
     /// Returns the spec that the template resolved to in this run attempt, if it is cached.
     pub fn resolved_spec(&self, attempt: u32) -> Option<Arc<SoakRunSpec>> {
-        self.0.lock().resolved_spec.as_ref().filter(|(of, ..)| *of == attempt).map(|(_, spec, _)| spec.clone())
+        self.inner.lock().resolved_spec.as_ref().filter(|(of, ..)| *of == attempt).map(|(_, spec, _)| spec.clone())
     }
 
     /// Stores the resolved spec of a run attempt and the memory that it uses.
     pub fn set_resolved_spec(&self, attempt: u32, spec: Arc<SoakRunSpec>, memory: CacheMemory) {
-        self.0.lock().resolved_spec = Some((attempt, spec, memory));
+        self.inner.lock().resolved_spec = Some((attempt, spec, memory));
     }
 
     /// Drops the resolved spec. The operator can read it again.
     pub fn clear_resolved_spec(&self) {
-        self.0.lock().resolved_spec = None;
+        self.inner.lock().resolved_spec = None;
     }
 
     /// Returns the observations of the monitors. `start` starts the monitors if they don't run, and `update` sets
@@ -212,7 +223,7 @@ impl RunCache {
         start: impl FnOnce() -> Monitors,
         update: impl FnOnce(&Monitors),
     ) -> BTreeMap<String, MonitorObservation> {
-        let mut inner = self.0.lock();
+        let mut inner = self.inner.lock();
         let monitors = inner.monitors.get_or_insert_with(start);
         update(monitors);
         monitors.observations(recorded)
@@ -220,21 +231,21 @@ impl RunCache {
 
     /// Returns the observations of running monitors.
     pub fn monitor_observations(&self) -> BTreeMap<String, MonitorObservation> {
-        self.0.lock().monitors.as_ref().map(|monitors| monitors.observations(&BTreeMap::new())).unwrap_or_default()
+        self.inner.lock().monitors.as_ref().map(|monitors| monitors.observations(&BTreeMap::new())).unwrap_or_default()
     }
 
     pub fn stop_monitors(&self) {
-        self.0.lock().monitors = None;
+        self.inner.lock().monitors = None;
     }
 
     /// Returns the observations of a step attempt.
     pub fn step(&self, key: &StepKey) -> StepCache {
-        self.0.lock().steps.get(key).map(|step| (**step).clone()).unwrap_or_default()
+        self.inner.lock().steps.get(key).map(|step| (**step).clone()).unwrap_or_default()
     }
 
     /// Returns the redactor if it is not older than `within`.
     pub fn redactor(&self, within: Duration) -> Option<Redactor> {
-        let inner = self.0.lock();
+        let inner = self.inner.lock();
         inner.redactor.as_ref().filter(|(since, _)| since.elapsed() < within).map(|(_, redactor)| redactor.clone())
     }
 
@@ -242,58 +253,43 @@ impl RunCache {
     pub fn set_redactor(&self, redactor: Redactor, complete: bool) {
         let now = Instant::now();
         let since = if complete { Some(now) } else { now.checked_sub(Duration::from_secs(50)) };
-        self.0.lock().redactor = Some((since.unwrap_or(now), redactor));
+        self.inner.lock().redactor = Some((since.unwrap_or(now), redactor));
     }
 
     /// Drops the redactor, because a finished run has no further output.
     pub fn drop_redactor(&self) {
-        self.0.lock().redactor = None;
+        self.inner.lock().redactor = None;
     }
 
     /// Returns whether a task is running that will return an observation of the step attempt.
     pub fn is_busy(&self, key: &StepKey) -> bool {
-        let inner = self.0.lock();
+        let inner = self.inner.lock();
         [Task::Start(key.clone()), Task::Resume(key.clone()), Task::ConfirmAbsent(key.clone())]
             .iter()
             .any(|task| inner.running_tasks.contains(task))
     }
 
-    /// Returns the connections to other clusters.
-    pub const fn connections(&self) -> &Connections {
-        &self.1
-    }
-
-    /// Returns the logs that the operator follows.
-    pub const fn streams(&self) -> &LogStreams {
-        &self.2
-    }
-
-    /// Returns the artifacts that the operator uploads.
-    pub const fn artifacts(&self) -> &Artifacts {
-        &self.3
-    }
-
     /// Drops the handle of a step attempt, so that the operator observes it again.
     pub fn drop_handle(&self, key: &StepKey) {
-        if let Some(step) = self.0.lock().steps.get_mut(key) {
+        if let Some(step) = self.inner.lock().steps.get_mut(key) {
             step.handle = None;
         }
     }
 
     /// Allows a task to start immediately.
     pub fn clear_backoff(&self, task: &Task) {
-        self.0.lock().failed_tasks.remove(task);
+        self.inner.lock().failed_tasks.remove(task);
     }
 
     /// Ends all backoffs, because a server responds again.
     pub fn clear_all_backoffs(&self) {
-        self.0.lock().failed_tasks.clear();
-        self.4.clear();
+        self.inner.lock().failed_tasks.clear();
+        self.failures.clear();
     }
 
     /// Records whether there are observations of a step attempt. Returns how long its state has been unknown.
     pub fn update_unknown_duration(&self, key: &StepKey, is_unknown: bool) -> Duration {
-        let mut inner = self.0.lock();
+        let mut inner = self.inner.lock();
         let step = inner.steps.entry(key.clone()).or_default();
         step.unknown_since = if is_unknown { step.unknown_since.or_else(|| Some(Instant::now())) } else { None };
         step.unknown_since.map_or(Duration::ZERO, |since| since.elapsed())
@@ -310,7 +306,7 @@ impl RunCache {
         tracked_objects: &[String],
         pending: &[PendingRecord],
     ) {
-        let mut inner = self.0.lock();
+        let mut inner = self.inner.lock();
         if inner.attempt == 0 {
             inner.attempt = attempt;
         }
@@ -324,7 +320,7 @@ impl RunCache {
 
     /// Marks a task as running. Returns `false` if it is already running or in backoff.
     pub fn try_start(&self, task: &Task) -> bool {
-        let mut inner = self.0.lock();
+        let mut inner = self.inner.lock();
         // The decision that requested the notification may be older than the result.
         let is_settled = matches!(task, Task::Notify(id) if inner.settled_notifications.contains(id));
         if is_settled || inner.failed_tasks.is_backing_off(task) || !inner.running_tasks.insert(task.clone()) {
@@ -346,14 +342,14 @@ impl RunCache {
 
     /// Returns whether a validation is running that started less than `within` ago.
     pub fn is_validating(&self, within: Duration) -> bool {
-        let inner = self.0.lock();
+        let inner = self.inner.lock();
         inner.running_tasks.contains(&Task::Validate)
             && inner.validation_started_at.is_some_and(|at| at.elapsed() < within)
     }
 
     /// Stores the result of a task.
     pub fn record_result(&self, task: &Task, result: TaskResult) {
-        let mut inner = self.0.lock();
+        let mut inner = self.inner.lock();
         inner.running_tasks.remove(task);
         let longest = if matches!(result, TaskResult::Pending(_)) { MAX_CHECK_INTERVAL } else { BACKOFF.longest };
         let (output, retry) = match result {
@@ -409,7 +405,7 @@ impl RunCache {
 
     /// Returns the time until the next retry of a task or the next check of a step attempt without observations.
     pub fn next_retry(&self) -> Option<Duration> {
-        let inner = self.0.lock();
+        let inner = self.inner.lock();
         let now = Instant::now();
         let unknown = inner.steps.values().filter_map(|step| step.unknown_since);
         let checks = unknown.flat_map(|since| [since + UNKNOWN_CHECK_DELAY, since + UNKNOWN_GRACE_PERIOD]);
@@ -537,7 +533,7 @@ mod tests {
             "nothing else requests a reconcile"
         );
         let since = Instant::now().checked_sub(UNKNOWN_GRACE_PERIOD);
-        cache.0.lock().steps.get_mut(&key).unwrap().unknown_since = since;
+        cache.inner.lock().steps.get_mut(&key).unwrap().unknown_since = since;
         assert!(cache.update_unknown_duration(&key, true) >= UNKNOWN_GRACE_PERIOD);
         assert_eq!(cache.update_unknown_duration(&key, false), Duration::ZERO);
     }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value, value::RawValue};
 
 use super::cached_content::{CachedObject, Content, MAX_SHORT_CONTENT};
-use soak_api::{SoakRun, SoakSchedule, limits, names::reason, status::RunPhase};
+use soak_api::{SoakRun, SoakSchedule, limits, names::{FINALIZER, reason}, status::RunPhase};
 use soak_engine::schedule::RunObservation;
 use soak_plan::template;
 
@@ -271,10 +271,16 @@ impl From<ReadMetadata> for ObjectMeta {
             generation: read.generation,
             creation_timestamp: read.creation_timestamp,
             deletion_timestamp: read.deletion_timestamp,
-            finalizers: read.finalizers,
+            finalizers: read.finalizers.map(shorten_finalizers),
             ..Self::default()
         }
     }
+}
+
+/// Keeps the finalizer of the operator and one other, which shows that the list can be incomplete. Their number has no limit.
+fn shorten_finalizers(all: Vec<String>) -> Vec<String> {
+    let own = all.iter().find(|it| *it == FINALIZER).cloned();
+    all.into_iter().find(|it| it != FINALIZER).into_iter().chain(own).collect()
 }
 
 pub(super) fn metadata<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
@@ -391,5 +397,12 @@ mod tests {
             specs.intern(&mut cached("1", &json!({"cycles": number})));
         }
         assert!(specs.0.lock().len() < 100, "unused specs are removed");
+    }
+
+    #[test]
+    fn finalizers_of_other_clients_do_not_fill_cache() {
+        let finalizers: Value = (0..100_000).map(|number| format!("a/{number}")).chain([FINALIZER.into()]).collect();
+        let run: CachedRun = serde_json::from_str(&format!(r#"{{"metadata":{{"finalizers":{finalizers}}}}}"#)).unwrap();
+        assert_eq!(run.metadata.finalizers.unwrap(), ["a/0", FINALIZER]);
     }
 }

@@ -61,7 +61,7 @@ pub async fn collect(
 ) -> Result<BTreeMap<String, LogTail>, StoreError> {
     let identity = run_identity(&task_ctx.run);
     let cache = task_ctx.ctx.caches.get(&identity.uid);
-    let clusters = cache.connections().clusters(&task_ctx.ctx.clusters);
+    let clusters = cache.connections.clusters(&task_ctx.ctx.clusters);
     let part = RecordPart::from((section.section, section.cycle));
     let steps = section.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase.name.as_str(), step)));
     let sources = |(phase, step): (&str, &StepStatus)| {
@@ -87,7 +87,7 @@ pub async fn collect(
 pub async fn containers(task_ctx: &TaskContext, section: &SectionStatus) -> BTreeMap<String, ContainerRecord> {
     let identity = run_identity(&task_ctx.run);
     let redactor = redaction::load(&task_ctx.ctx, &task_ctx.run).await;
-    let clusters = task_ctx.ctx.caches.get(&identity.uid).connections().clusters(&task_ctx.ctx.clusters);
+    let clusters = task_ctx.ctx.caches.get(&identity.uid).connections.clusters(&task_ctx.ctx.clusters);
     let describe = |step: &StepStatus| {
         let pod = step.pod.clone()?;
         let cluster = clusters.get_by_identity(step.cluster.as_deref().unwrap_or_default(), &step.cluster_id).ok()?;
@@ -103,7 +103,7 @@ pub async fn containers(task_ctx: &TaskContext, section: &SectionStatus) -> BTre
 impl LogReader<'_> {
     async fn read(&self, log: LogSource<'_>) -> Result<Option<PodLog>, StoreError> {
         let followed =
-            self.cache.streams().wait_for_result(&log.pod, self.object_store.is_some(), LOG_END_TIMEOUT).await;
+            self.cache.streams.wait_for_result(&log.pod, self.object_store.is_some(), LOG_END_TIMEOUT).await;
         if let Some((tail, stored)) = followed {
             // A record in a ConfigMap names the file before it is uploaded. `records::forward_records` waits for the
             // upload.

@@ -34,11 +34,11 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
     let cached = cache.observations(&ValidationKey { attempt: soak_engine::run_attempt(run), digest });
     let active_steps = live_steps(&status);
     if is_completed(run, &status) {
-        cache.connections().disconnect();
+        cache.connections.disconnect();
         cache.drop_redactor();
     } else if let Ok(plan) = plan {
         let identity = run_identity(run);
-        cache.connections().connect(
+        cache.connections.connect(
             &ctx.clusters,
             plan,
             &identity.account(),
@@ -46,8 +46,8 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
             &status.tracked_objects,
         );
     }
-    let clusters = cache.connections().clusters(&ctx.clusters);
-    if cache.connections().update_health(&clusters) {
+    let clusters = cache.connections.clusters(&ctx.clusters);
+    if cache.connections.update_health(&clusters) {
         cache.clear_all_backoffs();
     }
     let tracked_objects: Vec<String> = status.tracked_objects.iter().map(soak_plan::object_key).collect();
@@ -174,7 +174,7 @@ fn observe_steps(
 /// Returns the next time at which a pending pod times out, for example because its image can't be pulled. No watch
 /// event reports this.
 pub fn next_pending_deadline(ctx: &ControllerContext, cache: &RunCache, run: &SoakRun) -> Option<DateTime<Utc>> {
-    let clusters = cache.connections().clusters(&ctx.clusters);
+    let clusters = cache.connections.clusters(&ctx.clusters);
     let active_steps = run.status.as_ref().map(live_steps).unwrap_or_default();
     let identity = run_identity(run);
     let now = clock::now();

@@ -169,7 +169,7 @@ async fn run_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, effect:
         Effect::StopStep(key) => {
             let identity = run_identity(run);
             let Some((status, scope)) = task_ctx.step_scope(&key) else { return TaskResult::Retry };
-            let clusters = cache.connections().clusters(&ctx.clusters);
+            let clusters = cache.connections.clusters(&ctx.clusters);
             let Some(context) = step_context(ctx, plan, status, &identity, &clusters, &key, &scope) else {
                 return TaskResult::Retry;
             };
@@ -196,7 +196,7 @@ async fn run_step_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, ke
     let TaskContext { ctx, plan, run, .. } = task_ctx;
     let identity = run_identity(run);
     let Some((status, scope)) = task_ctx.step_scope(&key) else { return TaskResult::Retry };
-    let clusters = cache.connections().clusters(&ctx.clusters);
+    let clusters = cache.connections.clusters(&ctx.clusters);
     let Some(context) = step_context(ctx, plan, status, &identity, &clusters, &key, &scope) else {
         if !matches!(task, Task::Start(_)) {
             return TaskResult::Retry;
@@ -258,7 +258,7 @@ fn is_intent_valid(task_ctx: &TaskContext, key: &StepKey) -> bool {
 
 /// Performs effects that must continue even if the spec is invalid.
 async fn run_task_without_plan(ctx: &ControllerContext, cache: &RunCache, run: &SoakRun, effect: Effect) -> TaskResult {
-    let clusters = cache.connections().clusters(&ctx.clusters);
+    let clusters = cache.connections.clusters(&ctx.clusters);
     match effect {
         Effect::DeletePod { name, uid, cluster: cluster_name } => {
             let deleted = match clusters.get(&cluster_name) {

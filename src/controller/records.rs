@@ -37,6 +37,8 @@ use soak_plan::{RecordObservation, Validation};
 const ATTACHMENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum time for which the deletion of old logs and artifacts delays the next section.
 const DELETION_TIMEOUT: Duration = Duration::from_mins(1);
+/// Maximum time to store the summary, plus one second for each cycle. A hostile object store can list any number of records.
+const SUMMARY_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Validates the spec with server-side dry runs, unless the same spec and service account were validated recently. If
 /// the spec is valid, stores the provenance of the run.
@@ -65,7 +67,7 @@ async fn validate_spec(task_ctx: &TaskContext) -> Validation {
     redaction::load(ctx, run).await;
     let status = run.status.clone().unwrap_or_default();
     let scope = soak_plan::scope(plan, run, &status);
-    let clusters = ctx.caches.get(&identity.uid).connections().clusters(&ctx.clusters);
+    let clusters = ctx.caches.get(&identity.uid).connections.clusters(&ctx.clusters);
     let key = (plan.digest.clone(), identity.account());
     // The result of a dry run must reflect the current state of the cluster.
     if !run.spec.dry_run && ctx.accepted_specs.contains(&key) {
@@ -219,8 +221,8 @@ async fn forward_record(
             // The ConfigMap must exist until the logs and artifacts of the record are uploaded, because only this
             // process can upload them.
             let cache = task_ctx.ctx.caches.get(run.uid.as_str());
-            cache.streams().wait_until_stored(run.attempt, *record, ATTACHMENT_TIMEOUT).await?;
-            cache.artifacts().wait_until_stored(run.attempt, *record, ATTACHMENT_TIMEOUT).await?;
+            cache.streams.wait_until_stored(run.attempt, *record, ATTACHMENT_TIMEOUT).await?;
+            cache.artifacts.wait_until_stored(run.attempt, *record, ATTACHMENT_TIMEOUT).await?;
             cache.replace_step_file_bytes(None);
             config_maps.remove(&run, part).await
         }
@@ -309,7 +311,9 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
         environment: comparable_environment(task_ctx).await,
         ..SummaryRecord::default()
     };
-    let observation = match store_summary_record(task_ctx, &record).await {
+    let limit = SUMMARY_TIMEOUT + Duration::from_secs(record.cycles.completed.into());
+    let timed_out = |_| Err(StoreError::Transient(format!("failed to store the summary within {} s", limit.as_secs())));
+    let observation = match timeout(limit, store_summary_record(task_ctx, &record)).await.unwrap_or_else(timed_out) {
         Ok(stored) => RecordObservation::Stored { digest: stored.digest },
         Err(error) => storage_failure(&error),
     };
@@ -450,7 +454,7 @@ pub async fn comparable_environment(task_ctx: &TaskContext) -> Environment {
     let mut environment = environment(task_ctx, &run.status.clone().unwrap_or_default());
     environment.workload_digest = soak_plan::plan::workload_digest(&run.spec);
     // During the validation, the status may not list the clusters yet.
-    let clusters = ctx.caches.get(&run_identity(run).uid).connections().clusters(&ctx.clusters);
+    let clusters = ctx.caches.get(&run_identity(run).uid).connections.clusters(&ctx.clusters);
     for (name, (cluster, health)) in &clusters.remote_clusters {
         environment.clusters.extend(health.version.clone().map(|version| (name.clone(), version)));
         environment.cluster_ids.extend(cluster.as_ref().map(|it| (name.clone(), it.identity.to_string())));

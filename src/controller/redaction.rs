@@ -36,6 +36,8 @@ const MAX_SECRETS: usize = 256;
 /// Maximum total length of these values, in bytes. The redactor stores each value in several encodings, and each of its
 /// lines.
 const MAX_BYTES: usize = 1 << 20;
+/// Memory of an empty value, in bytes. It counts towards [`MAX_BYTES`].
+const VALUE_BYTES: usize = 64;
 /// Maximum number of strings that are searched for in each log. Half of them can be single lines of values.
 const MAX_VALUES: usize = 8_192;
 /// Number of bytes of a file that are redacted at the same time.
@@ -239,6 +241,8 @@ pub async fn load_for(
     secret_names: impl FnOnce() -> Vec<String> + Send,
 ) -> Redactor {
     let cache = ctx.caches.get(&identity.uid);
+    // Hundreds of steps can start at the same time, and each would keep a copy of the Secrets.
+    let _reading = cache.reading_secrets.lock().await;
     if let Some(redactor) = cache.redactor(SECRET_TTL) {
         return redactor;
     }
@@ -254,7 +258,7 @@ pub async fn load_for(
                 Ok(found) => {
                     let found: Vec<ByteString> =
                         found.and_then(|secret| secret.data).unwrap_or_default().into_values().collect();
-                    bytes += found.iter().map(|value| value.0.len()).sum::<usize>();
+                    bytes += found.iter().map(|value| VALUE_BYTES + value.0.len()).sum::<usize>();
                     if bytes > MAX_BYTES {
                         warn!(
                             secret = name,
@@ -306,8 +310,12 @@ fn collect_secret_names(value: &Value, found: &mut BTreeSet<String>) {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use futures::{StreamExt, future::join_all, stream};
+
     use super::*;
-    use crate::controller::test_operator::MEMORY;
+    use crate::controller::test_operator::{self, MEMORY};
     use soak_net::memory::BUDGET;
     use soak_plan::StepResult;
 
@@ -418,5 +426,25 @@ mod tests {
         for observation in [failed, StepObservation::Running { since: None, message: long }] {
             assert!(format!("{:?}", Redactor::default().redact_observation(observation)).len() < 2 * MAX_MESSAGE);
         }
+    }
+
+    #[test]
+    fn steps_read_secrets_once_and_empty_values_count_towards_limit() {
+        static READS: AtomicUsize = AtomicUsize::new(0);
+        let respond = |request: http::Request<_>| async move {
+            if !request.uri().path().contains("/secrets/") {
+                return stream::pending().boxed();
+            }
+            READS.fetch_add(1, Ordering::Relaxed);
+            let data: Value = (0..10_000).map(|key| (key.to_string(), "")).collect();
+            stream::iter([json!({"metadata": {}, "data": data}).to_string()]).boxed()
+        };
+        test_operator::run_with_all_memory(async {
+            let ctx = test_operator::start(respond).await.ctx;
+            let run = json!({"metadata": {"namespace": "n", "uid": "u"}, "spec": {"serviceAccountName": "soak"}});
+            let identity = run_identity(&serde_json::from_value(run).unwrap());
+            join_all((0..8).map(|_| load_for(&ctx, &identity, || vec!["s".into(); 10]))).await;
+        });
+        assert_eq!(READS.load(Ordering::Relaxed), 2);
     }
 }

@@ -227,9 +227,9 @@ impl RunReconciler<'_> {
                 spec_changed: self.spec_changed,
                 ..observe::observe(self.ctx, &self.plan, &self.run, self.cache)
             };
-            let clusters = self.cache.connections().clusters(&self.ctx.clusters);
-            streams::follow_logs(self.cache.streams(), self.ctx, &self.run, &clusters);
-            artifacts::start_readers(self.cache.artifacts(), self.ctx, &self.run, &clusters, false);
+            let clusters = self.cache.connections.clusters(&self.ctx.clusters);
+            streams::follow_logs(&self.cache.streams, self.ctx, &self.run, &clusters);
+            artifacts::start_readers(&self.cache.artifacts, self.ctx, &self.run, &clusters, false);
             // The status has times in milliseconds. More precise times would look like a change.
             let now = clock::now().trunc_subsecs(3);
             let plan = self.plan.as_deref().map_err(|error| &**error);
@@ -338,7 +338,7 @@ impl RunReconciler<'_> {
 
     async fn change_finalizer(&mut self, present: bool) -> Result<(), ReconcileError> {
         let sent_at = Instant::now();
-        match write::set_finalizer(&self.ctx.client, &self.run, present).await {
+        match write::set_finalizer(&self.ctx.client, &*self.run, present).await {
             Ok(metadata) => self.record_write(metadata, sent_at),
             // A deleted object has no finalizer left to remove.
             Err(kube::Error::Api(status)) if status.code == 404 && !present => {

@@ -1,10 +1,10 @@
-//! Writes to a run. They fail if another client has changed the run.
+//! Writes of statuses and finalizers. They fail if another client has changed the object.
 
 use http::{HeaderValue, Request, header::ACCEPT};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{
-    Api, Client, Resource,
-    api::{Patch, PatchParams, PostParams},
+    Api, Client, Resource, ResourceExt,
+    api::{GetParams, PartialObjectMeta, Patch, PatchParams, PostParams},
 };
 use serde::Serialize;
 use serde_json::json;
@@ -96,13 +96,21 @@ pub async fn report_waiting(client: &Client, run: &ObjectMeta, reason: &str, mes
 ///
 /// # Errors
 ///
-/// Returns a conflict and writes nothing if the resourceVersion of the stored run has changed.
-pub async fn set_finalizer(client: &Client, run: &SoakRun, present: bool) -> kube::Result<ObjectMeta> {
-    let metadata = &run.metadata;
-    let mut finalizers: Vec<&str> =
-        metadata.finalizers.iter().flatten().map(String::as_str).filter(|it| *it != names::FINALIZER).collect();
+/// Returns a conflict and writes nothing if the resourceVersion of the stored object has changed.
+pub async fn set_finalizer<K>(client: &Client, object: &K, present: bool) -> kube::Result<ObjectMeta>
+where
+    K: Resource<DynamicType = ()>,
+{
+    let (metadata, name) = (object.meta(), object.name_any());
+    let mut finalizers = Vec::new();
+    // The cache has only one of the finalizers of other clients.
+    if object.finalizers().iter().any(|it| it != names::FINALIZER) {
+        let read = request(object).get_metadata(&name, &GetParams::default()).map_err(kube::Error::BuildRequest)?;
+        finalizers = client.request::<PartialObjectMeta>(read).await?.metadata.finalizers.unwrap_or_default();
+        finalizers.retain(|it| it != names::FINALIZER);
+    }
     if present {
-        finalizers.push(names::FINALIZER);
+        finalizers.push(names::FINALIZER.into());
     }
     let patch = Patch::Merge(json!({"metadata": {
         "uid": metadata.uid,
@@ -111,11 +119,11 @@ pub async fn set_finalizer(client: &Client, run: &SoakRun, present: bool) -> kub
     }}));
     let parameters =
         PatchParams { field_manager: Some(names::OPERATOR_FIELD_MANAGER.into()), ..PatchParams::default() };
-    send(client, request(run).patch(metadata.name.as_deref().unwrap_or_default(), &parameters, &patch)).await
+    send(client, request(object).patch(&name, &parameters, &patch)).await
 }
 
-fn request(run: &SoakRun) -> kube::core::Request {
-    kube::core::Request::new(SoakRun::url_path(&(), run.metadata.namespace.as_deref()))
+fn request<K: Resource<DynamicType = ()>>(object: &K) -> kube::core::Request {
+    kube::core::Request::new(K::url_path(&(), object.meta().namespace.as_deref()))
 }
 
 /// Replaces the stored status of an injection, schedule or template with the status of `object`. Returns the new
@@ -128,12 +136,9 @@ pub async fn replace_status<K>(client: &Client, object: &K) -> kube::Result<Obje
 where
     K: Resource<DynamicType = ()> + Serialize,
 {
-    let ObjectMeta { name, namespace, .. } = object.meta();
     let body = serde_json::to_vec(object).map_err(kube::Error::SerdeError)?;
     let parameters = PostParams { field_manager: Some(names::OPERATOR_FIELD_MANAGER.into()), ..PostParams::default() };
-    let request = kube::core::Request::new(K::url_path(&(), namespace.as_deref()));
-    let name = name.as_deref().unwrap_or_default();
-    send(client, request.replace_subresource("status", name, &parameters, body)).await
+    send(client, request(object).replace_subresource("status", &object.name_any(), &parameters, body)).await
 }
 
 /// Sends a write and returns only the metadata of the object. The operator already has the spec, which can be large.

@@ -439,3 +439,21 @@ async fn finished_run_removes_finalizer_before_ttl() {
     wait_for("the deletion of the run", || async { runs.get_opt("short").await.ok()?.is_none().then_some(()) }).await;
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn finalizers_of_other_clients_are_kept() {
+    let namespace = Namespace::create("finalizers").await;
+    let spec = json!({"phases": [{"name": "work", "steps": [{"name": "one", "sleep": {"duration": "0s"}}]}]});
+    namespace.create_run("shared", spec).await;
+    let set = async |finalizers: &[&str]| {
+        let patch = Patch::Merge(json!({"metadata": {"finalizers": finalizers}}));
+        namespace.runs().patch("shared", &PatchParams::default(), &patch).await.unwrap();
+    };
+    let others = ["example.com/a", "example.com/b", "example.com/c"];
+    set(&others).await;
+    let _operator = Operator::start(&namespace);
+    namespace.wait_until_finished("shared").await;
+    namespace.wait_until("shared", "had only the other finalizers", |run| run.finalizers() == others).await;
+    set(&[]).await;
+    namespace.delete().await;
+}

@@ -1,4 +1,4 @@
-//! Stored records of 1,000 short cycles with crashes of the operator and outages of the object store.
+//! Many cycles of one run, with crashes of the operator and outages of the object store, and many runs at the same time.
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
@@ -84,5 +84,25 @@ async fn each_record_is_stored_once_despite_crashes_and_outages() {
     assert!(report.status.success(), "{}", String::from_utf8_lossy(&report.stderr));
     let page = crate::support::browser::document(&directory.join("report.html"));
     assert!(page.contains("1000 of 1000 cycles succeeded"), "the report does not count all cycles");
+    namespace.delete().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn runs_that_start_together_share_watch() {
+    let namespace = Namespace::create("many-runs").await;
+    let rule = json!({"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get", "list", "watch"]});
+    namespace.allow("soak-maps", json!([rule])).await;
+    namespace.apply(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "gate"}})).await;
+    let gate = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "gate"});
+    let steps = json!([{"name": "gate", "wait": {"objectRef": gate, "successCondition": "object != null"}}]);
+    for number in 0..200 {
+        let spec = json!({"seed": number, "phases": [{"name": "work", "steps": steps}]});
+        namespace.create_run(&format!("run-{number}"), spec).await;
+    }
+    let _operator = Operator::start(&namespace);
+    for number in 0..200 {
+        let status = namespace.wait_until_finished(&format!("run-{number}")).await.status.unwrap();
+        assert_eq!(status.phase, RunPhase::Succeeded, "{}", status.message);
+    }
     namespace.delete().await;
 }

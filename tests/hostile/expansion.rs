@@ -8,7 +8,7 @@ use soak_api::{SoakRun, names, soaktemplate::SoakTemplateSpec};
 use soak_net::{cluster::kubeconfig, request::Networks};
 use soak_plan::{
     Observations, Plan, Validation,
-    expr::{Condition, Scope, Template, VariableNames, render_json},
+    expr::{Condition, ExprError, Scope, Template, VariableNames, render_json},
     injection::fields::patched_fields,
     template,
 };
@@ -161,4 +161,26 @@ fn long_metric_is_not_repeated_for_each_phase() {
     let spec = serde_json::from_value(spec).unwrap();
     let error = bounded("long metric", || Plan::parse(&spec).map(drop)).unwrap_err();
     assert_eq!(error.path, "spec.criteria.checks[0].per");
+}
+
+/// The interpreter copies operands into errors and optional values, and keeps the copies while it evaluates nested expressions.
+#[test]
+fn nested_expressions_do_not_keep_copies_of_large_value() {
+    let scope = Scope::new().with("r", json!({"a": vec!["abcdefgh"; 30_000]}));
+    for form in ["r.a - r.a == 1 || (#)", "1 < r || (#)", "r[r] || (#)", "r in r || (#)", "r.?a == dyn(#)", "r.?a[dyn(#)].hasValue()"] {
+        let source = (0..9).fold("true".to_owned(), |inner, _| form.replace('#', &inner));
+        let condition = Condition::parse(&source, &scope.variable_names()).unwrap();
+        let result = bounded(form, || condition.evaluate(&scope));
+        assert!(matches!(result, Err(ExprError::TooCostly { .. })), "{form}: {result:?}");
+    }
+}
+
+#[test]
+fn expressions_of_manifest_share_one_budget() {
+    let scope = Scope::new().with("list", json!((0..500).collect::<Vec<_>>()));
+    let slow = "${list.all(a, list == list)}";
+    assert!(render_json(&json!([slow, slow]), &scope).is_ok());
+    for manifest in [json!(vec![slow; 100]), json!(slow.repeat(100))] {
+        assert!(render_json(&manifest, &scope).unwrap_err().to_string().contains("all expressions of a manifest"));
+    }
 }

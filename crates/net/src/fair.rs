@@ -58,7 +58,8 @@ pub(crate) fn is_reverting() -> bool {
 /// Returns the number of threads that the runtime needs, which is two per processor. One namespace gets half of them. So it can use all
 /// processors, while other threads remain for the tasks of other namespaces.
 pub fn thread_count() -> usize {
-    2 * available_parallelism().map_or(1, NonZero::get)
+    // With two threads, a tenant could use one for its runs and the other for its reverts.
+    2 * available_parallelism().map_or(1, NonZero::get).max(2)
 }
 
 /// Executes work for a namespace, such as a reconcile, on the threads of the namespace. As in [`with_memory_for`], the work keeps its

@@ -52,6 +52,8 @@ const PARAMETER_COPIES: usize = 8;
 const PARSED_EXPRESSION_FACTOR: usize = 80;
 /// Maximum memory for the samples of a check, in the status and in its monitor.
 const CHECK_BYTES: usize = 48 << 10;
+/// Memory for the small requests and responses of a step that runs at the same time as others. Only large ones are counted separately.
+const CONCURRENT_STEP_BYTES: usize = 32 << 10;
 
 /// Invalid field of a spec.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -241,8 +243,11 @@ impl Plan {
         let mut monitors = parse_monitors(monitors, &names)?;
         let criteria = CriteriaPlan::parse(spec, coverage, &phases, &mut monitors)?;
         notifications::check(notifications.as_ref(), &names)?;
+        let groups = setup.iter().chain(&phases).chain(&cleanup).flat_map(|phase| &phase.groups);
+        let concurrent_steps: usize = groups.map(|it| it.steps.len().saturating_sub(usize::from(!it.background))).sum();
         let memory = tree_bytes(&serde_json::to_vec(spec).unwrap_or_default())
             + copied_bytes
+            + CONCURRENT_STEP_BYTES * concurrent_steps
             + CHECK_BYTES * criteria.checks.len()
             + PARSED_EXPRESSION_FACTOR * names.expression_bytes()
             + PARAMETER_COPIES * parameters.values().map(String::len).sum::<usize>();

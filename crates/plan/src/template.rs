@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     PlanError,
-    expr::{Condition, Scope, Template, VariableNames},
+    expr::{Condition, Scope, Template, VariableNames, blocking::run_blocking},
     plan::{check_template, resolve_parameters},
 };
 use soak_api::{
@@ -56,6 +56,10 @@ pub fn resolve(
     run: &SoakRunSpec,
     specified: &BTreeSet<String>,
 ) -> Result<SoakRunSpec, PlanError> {
+    run_blocking(|| merge_with_run(template, run, specified))
+}
+
+fn merge_with_run(template: &SoakTemplateSpec, run: &SoakRunSpec, specified: &BTreeSet<String>) -> Result<SoakRunSpec, PlanError> {
     let path = "the template's spec.runSpec";
     let mut fields = template_fields(template, path)?;
     let mut parameters = merge_parameters(&template.parameters, run)?;
@@ -132,7 +136,7 @@ pub fn status(template: &SoakTemplate, now: DateTime<Utc>) -> SoakTemplateStatus
     let generation = template.metadata.generation.unwrap_or(0);
     let mut status = template.status.clone().unwrap_or_default();
     status.observed_generation = generation;
-    let (holds, reason, message) = match validate(&template.spec) {
+    let (holds, reason, message) = match run_blocking(|| validate(&template.spec)) {
         Ok(()) => (ConditionStatus::True, reason::VALID, "runs can use the template".to_owned()),
         Err(error) => (ConditionStatus::False, reason::INVALID_SPEC, error.to_string()),
     };

@@ -5,7 +5,6 @@ mod cache;
 mod cluster;
 mod effects;
 mod preconditions;
-mod write;
 
 use std::{
     sync::Arc,
@@ -25,6 +24,7 @@ use kube::{
 use tracing::{Instrument, info, info_span};
 
 use super::{
+    write,
     ControllerContext,
     backoff::Backoff,
     cached_content,
@@ -36,7 +36,7 @@ use super::{
 use cache::InjectionCache;
 use effects::PerformResult;
 use soak_actions::faults::{self, InjectionIdentity};
-use soak_api::{FailureInjection, FailureInjectionStatus, names};
+use soak_api::{FailureInjection, FailureInjectionStatus};
 use soak_engine::injection::{self, InjectionDecision};
 use soak_net::{
     clock,
@@ -315,6 +315,3 @@ impl InjectionReconciler<'_> {
         }
     }
 }
-
-/// Field manager of the operator's writes.
-const FIELD_MANAGER: &str = names::OPERATOR_FIELD_MANAGER;

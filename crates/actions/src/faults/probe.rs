@@ -12,7 +12,7 @@ use soak_net::{
     request::{self, Networks, Request},
 };
 use soak_plan::{
-    expr::{Scope, Template, VariableNames},
+    expr::{Scope, render_text},
     injection::ProbePlan,
 };
 
@@ -69,10 +69,7 @@ pub(super) async fn send_probe(
     scope: Scope,
     absence: Absence,
 ) -> Result<bool, String> {
-    let text = |text: &str| {
-        let template = Template::parse(text, &VariableNames::new(["object"])).map_err(|error| error.to_string())?;
-        template.render(&scope).map_err(|error| error.to_string())
-    };
+    let text = |text: &str| render_text(text, &scope).map_err(|error| error.to_string());
     let probe = &plan.probe;
     let body = probe.body.as_deref().map(text).transpose()?;
     let headers = probe.headers.iter().map(|header| (header.name.as_str(), header.value.as_str()));

@@ -10,7 +10,7 @@ use k8s_openapi::api::{
 };
 use kube::{Api, ResourceExt, api::PostParams};
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     CliError, DataFormat, NO_VERDICT, advice,
@@ -152,8 +152,14 @@ fn watches(operator: &Deployment, namespace: &str) -> bool {
 
 async fn check_operator(cluster: &Cluster, runs: &[SoakRun]) -> Findings {
     let namespace = cluster.namespace();
-    let mut operators: Vec<Deployment> = list(&Api::all(cluster.client()), OPERATOR).await?;
-    operators.retain(|operator| watches(operator, namespace));
+    let mut operators = Vec::new();
+    for deployment in list::<Deployment>(&Api::all(cluster.client()), OPERATOR).await? {
+        // Tenants can set the label, but they can't grant permissions in the whole cluster.
+        let access = json!({"verb": "get", "group": "apiextensions.k8s.io", "resource": "customresourcedefinitions"});
+        if watches(&deployment, namespace) && is_allowed(cluster, &deployment, access).await? {
+            operators.push(deployment);
+        }
+    }
     let none = format!("No Deployment of the operator watches namespace {namespace}");
     let finding = match &operators[..] {
         [operator] => check_deployment(cluster, operator).await?,
@@ -180,15 +186,9 @@ async fn check_deployment(cluster: &Cluster, operator: &Deployment) -> Result<Fi
         let fix = format!("Read `kubectl describe deployments,pods -n {namespace} -l {OPERATOR}`");
         return Ok(Finding::problem(format!("{title} has no ready pod{cause}"), fix));
     }
-    let account = pod_spec(operator).and_then(|spec| spec.service_account_name.as_deref()).unwrap_or("default");
-    let review = json!({"spec": {
-        "user": format!("system:serviceaccount:{namespace}:{account}"),
-        "groups": ["system:authenticated", "system:serviceaccounts", format!("system:serviceaccounts:{namespace}")],
-        "resourceAttributes": {"verb": "impersonate", "resource": "serviceaccounts", "namespace": tenant},
-    }});
-    let review: SubjectAccessReview = serde_json::from_value(review).map_err(kube::Error::SerdeError)?;
-    let review = Api::all(cluster.client()).create(&PostParams::default(), &review).await?;
-    if review.status.is_some_and(|status| status.allowed) {
+    let account = service_account(operator);
+    let access = json!({"verb": "impersonate", "resource": "serviceaccounts", "namespace": tenant});
+    if is_allowed(cluster, operator, access).await? {
         return Ok(Finding::new(State::Healthy, format!("{title} is ready and can act in namespace {tenant}")));
     }
     Ok(Finding::problem(
@@ -197,6 +197,23 @@ async fn check_deployment(cluster: &Cluster, operator: &Deployment) -> Result<Fi
             "kubectl create rolebinding {name} -n {tenant} --clusterrole={name}-tenant --serviceaccount={namespace}:{account}"
         ),
     ))
+}
+
+fn service_account(deployment: &Deployment) -> &str {
+    pod_spec(deployment).and_then(|spec| spec.service_account_name.as_deref()).unwrap_or("default")
+}
+
+/// Returns whether the service account of a Deployment has a permission.
+async fn is_allowed(cluster: &Cluster, deployment: &Deployment, access: Value) -> Result<bool, ClusterError> {
+    let namespace = deployment.namespace().unwrap_or_default();
+    let review = json!({"spec": {
+        "user": format!("system:serviceaccount:{namespace}:{}", service_account(deployment)),
+        "groups": ["system:authenticated", "system:serviceaccounts", format!("system:serviceaccounts:{namespace}")],
+        "resourceAttributes": access,
+    }});
+    let review: SubjectAccessReview = serde_json::from_value(review).map_err(kube::Error::SerdeError)?;
+    let review = Api::all(cluster.client()).create(&PostParams::default(), &review).await?;
+    Ok(review.status.is_some_and(|status| status.allowed))
 }
 
 /// Returns why a pod has no node, or why one of its containers doesn't run.

@@ -770,7 +770,9 @@ async fn read_run(cluster: &Cluster, name: &str, attempt: Option<u32>) -> Result
 async fn read_records(cluster: &Cluster, name: &str, attempt: Option<u32>) -> Result<RunRecords, CliError> {
     let (run, mut records) = read_run(cluster, name, attempt).await?;
     let status = run.status.unwrap_or_default();
-    if records.summary.is_none() && status.attempt == records.run.attempt {
+    // Tenants can replace the ConfigMap with the summary, but not the status.
+    let is_confirmed = records.summary.as_ref().is_some_and(|summary| summary.verdict.phase == status.phase);
+    if !is_confirmed && status.attempt == records.run.attempt {
         records.summary = Some(report::partial_summary(&records, &status));
     }
     Ok(records)

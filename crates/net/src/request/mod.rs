@@ -184,6 +184,8 @@ pub fn bounded_client(timeout: Duration, networks: &Networks) -> Result<Client, 
         .user_agent(concat!("soak-operator/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(CONNECT_TIMEOUT.min(timeout))
         .timeout(timeout)
+        // Tenants choose the hosts, so the number of idle connections would have no limit.
+        .pool_max_idle_per_host(0)
         .http1_only()
         .default_headers(HeaderMap::from_iter([(TENANT_HEADER, TENANT_HEADER_VALUE)]))
         .no_proxy()

@@ -1,6 +1,6 @@
 //! Connects to object stores, and checks which stores and credentials a spec can use.
 
-use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, fs, path::PathBuf, sync::{Arc, LazyLock}, time::Duration};
 
 use async_trait::async_trait;
 use futures::TryStreamExt;
@@ -17,6 +17,7 @@ use object_store::{
 
 use super::{kube_error::StoreError, objects::ObjectStoreClient};
 use crate::{
+    fair::{FairSemaphore, NAMESPACE},
     memory::{Input, OutOfMemory},
     request::Networks,
 };
@@ -34,6 +35,14 @@ const MAX_RESPONSE: usize = 6 << 20;
 const MAX_ERROR_BODY: usize = 4_096;
 /// Maximum length of the header `ETag` in bytes. An upload keeps this header for each of its parts.
 const MAX_ETAG: usize = 256;
+/// Maximum length of a credential in bytes. Each cached client keeps its credentials.
+const MAX_CREDENTIAL: usize = 16 << 10;
+/// Maximum length of a SAS token in bytes. A parsed token can take 30 times as much.
+const MAX_SAS_TOKEN: usize = 2 << 10;
+/// Maximum number of concurrent requests to the object stores of tenants. Each can have 400 KiB of headers.
+const MAX_REQUESTS: usize = 128;
+
+static REQUESTS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_REQUESTS));
 
 /// Object stores that a spec can use.
 #[derive(Clone, Debug, Default)]
@@ -65,6 +74,7 @@ pub fn connect(
     secret: Option<&BTreeMap<String, String>>,
     settings: &StoreSettings,
 ) -> Result<ObjectStoreClient, StoreError> {
+    secret.map_or(Ok(()), check_lengths)?;
     // An error means that a provider is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let (scheme, rest) = spec.url.split_once("://").unwrap_or_default();
@@ -237,6 +247,17 @@ impl StoreBuilder<'_> {
     }
 }
 
+fn check_lengths(secret: &BTreeMap<String, String>) -> Result<(), StoreError> {
+    for (key, value) in secret {
+        let limit = if key == "AZURE_STORAGE_SAS_TOKEN" { MAX_SAS_TOKEN } else { MAX_CREDENTIAL };
+        if value.len() > limit && ["AWS_", "AZURE_", "GOOGLE_"].iter().any(|prefix| key.starts_with(prefix)) {
+            let message = format!("spec.results.objectStore.secretName: {key} must have at most {limit} bytes");
+            return Err(StoreError::Permanent(message));
+        }
+    }
+    Ok(())
+}
+
 /// Checks the fields that become part of a host name. Other characters could send credentials to a server that a tenant has chosen.
 fn check_hosts(spec: &ObjectStore, bucket: &str) -> Result<(), StoreError> {
     let is_name = |text: &str, more: &str| {
@@ -306,6 +327,7 @@ impl HttpService for TenantConnector {
         if let Err(refused) = self.0.networks.check_host(request.uri().host().unwrap_or_default()) {
             return Err(HttpError::new(HttpErrorKind::Request, refused));
         }
+        let _permit = REQUESTS.acquire(&NAMESPACE.try_with(Clone::clone).unwrap_or_default()).await;
         let (parts, body) = HttpService::call(&self.0.client, request).await?.into_parts();
         if parts.headers.get("etag").is_some_and(|tag| tag.len() > MAX_ETAG) {
             return Err(HttpError::new(HttpErrorKind::Decode, TooLarge { limit: MAX_ETAG }));
@@ -372,5 +394,12 @@ mod tests {
         assert!(connect(&spec("file:///x/y"), None, &settings).is_ok());
         assert!(connect(&spec("file:///../x"), None, &settings).is_err());
         let _ = fs::remove_dir_all(directory);
+    }
+
+    #[test]
+    fn long_credentials_are_rejected() {
+        let secret = BTreeMap::from([("AZURE_STORAGE_SAS_TOKEN".to_owned(), "a=b&".repeat(1_000))]);
+        let error = connect(&spec("az://account/container"), Some(&secret), &StoreSettings::default()).unwrap_err();
+        assert!(error.to_string().ends_with("AZURE_STORAGE_SAS_TOKEN must have at most 2048 bytes"), "{error}");
     }
 }

@@ -32,6 +32,8 @@ use soak_api::limits::enforced;
 pub(super) const CHARGE: &str = "@charge";
 /// Charges for the size and the memory of a value that is about to be copied, and returns the value.
 pub(super) const CHARGE_COPY: &str = "@charge_copy";
+/// Like [`CHARGE_COPY`], for a copy that exists only while its expression is evaluated. Numbers and short strings are free.
+pub(super) const CHARGE_OPERAND: &str = "@charge_operand";
 /// Charges for the memory of a value that is about to be formatted, and returns the value.
 pub(super) const CHARGE_FORMAT: &str = "@charge_format";
 /// Charges for the memory of a list with the given number of integers, and returns that number.
@@ -49,6 +51,8 @@ const BYTES_PER_UNIT: usize = 64;
 pub(super) const VALUE_BYTES: usize = 64;
 /// Number of copies of a value that need as much memory as formatting it. A number can have 309 digits.
 const FORMAT_COPIES: usize = 8;
+/// Maximum length of a string for which [`CHARGE_OPERAND`] charges nothing, in bytes.
+const MAX_FREE_OPERAND: usize = 1_024;
 /// Memory of an empty or small map.
 const MAP_BYTES: usize = 256;
 /// Cost of one iteration of a loop, without the size of the element.
@@ -67,7 +71,24 @@ const COMPARISONS: &[&str] = &[
     operators::IN,
 ];
 
+/// Operators whose errors contain copies of the operands. `||` and `&&` keep such an error while they evaluate their other side.
+const COPY_INTO_ERRORS: &[&str] = &[
+    operators::SUBSTRACT,
+    operators::MULTIPLY,
+    operators::DIVIDE,
+    operators::MODULO,
+    operators::NEGATE,
+    operators::LESS,
+    operators::LESS_EQUALS,
+    operators::GREATER,
+    operators::GREATER_EQUALS,
+];
+
+/// Operators that return a part of their first operand.
+const LOOKUPS: &[&str] = &[operators::INDEX, operators::OPT_INDEX, operators::OPT_SELECT];
+
 thread_local! {
+    static TOTAL_COST: Cell<u64> = const { Cell::new(0) };
     static COST_LEFT: Cell<u64> = const { Cell::new(0) };
     static BYTES_LEFT: Cell<usize> = const { Cell::new(0) };
     static EXHAUSTED: Cell<bool> = const { Cell::new(false) };
@@ -80,6 +101,11 @@ pub(super) fn reset() {
     EXHAUSTED.set(false);
 }
 
+/// Returns the cost of all evaluations of the thread.
+pub(super) fn total_cost() -> u64 {
+    TOTAL_COST.get()
+}
+
 /// Returns whether a budget has been used up since [`reset`].
 pub(super) fn is_exhausted() -> bool {
     EXHAUSTED.get()
@@ -88,6 +114,7 @@ pub(super) fn is_exhausted() -> bool {
 pub(super) fn spend(units: u64) -> Result<(), ExecutionError> {
     if let Some(left) = COST_LEFT.get().checked_sub(units) {
         COST_LEFT.set(left);
+        TOTAL_COST.set(TOTAL_COST.get() + units);
         return Ok(());
     }
     COST_LEFT.set(0);
@@ -125,6 +152,20 @@ pub(super) fn charge_copy<'b, 'v>(mut arguments: Vec<CowVal<'b, 'v>>) -> Result<
     spend_size(value.as_ref())?;
     allocate_copy(value.as_ref())?;
     Ok(value)
+}
+
+pub(super) fn charge_operand<'b, 'v>(mut arguments: Vec<CowVal<'b, 'v>>) -> Result<CowVal<'b, 'v>, ExecutionError> {
+    if arguments.last().is_some_and(|value| may_be_large(value.as_ref())) {
+        return charge_copy(arguments);
+    }
+    arguments.pop().ok_or(ExecutionError::MissingArgumentOrTarget)
+}
+
+fn may_be_large(value: &dyn Val) -> bool {
+    value.downcast_ref::<CelList>().is_some()
+        || value.downcast_ref::<CelMap>().is_some()
+        || value.downcast_ref::<CelOptional>().and_then(CelOptional::inner).is_some_and(may_be_large)
+        || text_bytes(value) > MAX_FREE_OPERAND
 }
 
 pub(super) fn charge_format<'b, 'v>(mut arguments: Vec<CowVal<'b, 'v>>) -> Result<CowVal<'b, 'v>, ExecutionError> {
@@ -257,7 +298,7 @@ fn wrap(expr: &mut IdedExpr, function: &str) {
 /// Returns the expression without a function that [`instrument`] added around it.
 pub(super) fn without_charge(expr: &IdedExpr) -> &IdedExpr {
     match &expr.expr {
-        Expr::Call(CallExpr { func_name, target: None, args }) if func_name == CHARGE_TEXT => {
+        Expr::Call(CallExpr { func_name, target: None, args }) if [CHARGE_TEXT, CHARGE_OPERAND].contains(&func_name.as_str()) => {
             args.first().map_or(expr, without_charge)
         }
         _ => expr,
@@ -353,7 +394,10 @@ fn rewrite_call(expr: &mut IdedExpr, in_loop: bool) {
     } else if allocates(name) {
         let receiver = call.target.as_deref_mut().filter(|target| !is_namespace(target, name));
         receiver.into_iter().chain(&mut call.args).for_each(|value| wrap(value, CHARGE_COPY));
+    } else {
+        charge_operands(call);
     }
+    let name = call.func_name.as_str();
     if !in_loop {
         return;
     }
@@ -364,14 +408,44 @@ fn rewrite_call(expr: &mut IdedExpr, in_loop: bool) {
         if !is_simple {
             wrap(right, CHARGE);
         }
-    } else if [operators::INDEX, operators::OPT_INDEX].contains(&name) {
+    } else if LOOKUPS.contains(&name) {
         call.args.iter_mut().skip(1).for_each(|key| wrap(key, CHARGE_TEXT));
+        if name != operators::INDEX {
+            wrap(expr, CHARGE);
+        }
     } else if !is_operator(name) {
         // Lists store their size.
         let read = if name == "size" { CHARGE_TEXT } else { CHARGE_READ };
         let receiver = call.target.as_deref_mut().filter(|target| !is_namespace(target, name));
         receiver.into_iter().chain(&mut call.args).for_each(|value| wrap(value, read));
         wrap(expr, CHARGE);
+    }
+}
+
+/// Charges for the operands of a call that the interpreter copies.
+fn charge_operands(call: &mut CallExpr) {
+    let name = call.func_name.as_str();
+    // An operand is dropped at once if the call evaluates nothing else, as in `a.?b.?c.hasValue()`.
+    let keeps_operands = call.args.iter().skip(usize::from(LOOKUPS.contains(&name))).any(|it| !matches!(it.expr, Expr::Literal(_)));
+    for (index, operand) in call.target.as_deref_mut().into_iter().chain(&mut call.args).enumerate() {
+        let is_key = if index == 0 { name == operators::IN } else { LOOKUPS.contains(&name) };
+        if is_key || COPY_INTO_ERRORS.contains(&name) || keeps_operands && is_optional_lookup(operand) {
+            wrap(operand, CHARGE_OPERAND);
+        }
+    }
+}
+
+/// Returns whether an expression is a path with `.?` or `[?`. Unlike other paths, it returns a copy.
+fn is_optional_lookup(expr: &IdedExpr) -> bool {
+    match &expr.expr {
+        Expr::Select(select) => is_optional_lookup(&select.operand),
+        Expr::Comprehension(comprehension) => is_optional_lookup(&comprehension.result),
+        Expr::Call(call) => match call.func_name.as_str() {
+            operators::OPT_INDEX | operators::OPT_SELECT => true,
+            operators::INDEX | CHARGE => call.args.first().is_some_and(is_optional_lookup),
+            _ => false,
+        },
+        _ => false,
     }
 }
 

@@ -40,7 +40,7 @@ use types::Type;
 pub use error::{ExprError, Quoted, SourceLocation};
 pub use quantity::parse_quantity;
 pub use scope::Scope;
-pub use template::{Template, check_json, render_json};
+pub use template::{Template, check_json, render_json, render_text};
 pub use variables::{Reference, VariableNames};
 
 /// Maximum length of an expression in bytes.

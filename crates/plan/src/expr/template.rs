@@ -5,11 +5,16 @@ use std::{fmt::Write as _, sync::Arc};
 use serde_json::{Map, Value as Json};
 
 use super::{
-    ExprError, Expression, MAX_OUTPUT_BYTES, MAX_TOTAL_SOURCE_BYTES, MAX_VALUE_DEPTH, Reference, Scope, VariableNames,
+    ExprError, Expression, MAX_COST, MAX_OUTPUT_BYTES, blocking::run_blocking, meter, MAX_TOTAL_SOURCE_BYTES, MAX_VALUE_DEPTH, Reference, Scope, VariableNames,
     error::{Quoted, SourceLocation},
     scan::{ScanEnd, scan},
 };
 use soak_api::limits::{MAX_TREE, tree_bytes};
+
+/// Maximum cost of all expressions of a string or a JSON tree.
+const MAX_TOTAL_COST: u64 = 4 * MAX_COST;
+/// Maximum number of expressions of a JSON tree that is rendered on the current thread.
+const MAX_FAST_EXPRESSIONS: usize = 64;
 
 /// String with CEL expressions in `${...}`.
 ///
@@ -87,7 +92,12 @@ impl Template {
     ///
     /// Returns an error if an expression fails or returns null, or if the result is larger than [`MAX_OUTPUT_BYTES`].
     pub fn render(&self, scope: &Scope) -> Result<String, ExprError> {
-        let mut rendered = String::new();
+        let render = || self.render_parts(scope);
+        if is_fast_text(&self.source, &mut 0) { render() } else { run_blocking(render) }
+    }
+
+    fn render_parts(&self, scope: &Scope) -> Result<String, ExprError> {
+        let (mut rendered, start) = (String::new(), meter::total_cost());
         for part in self.parts.iter() {
             match part {
                 Part::Text(text) => rendered.push_str(text),
@@ -105,6 +115,7 @@ impl Template {
                 },
             }
             self.check_size(rendered.len())?;
+            check_total_cost(start, &self.source)?;
         }
         Ok(rendered)
     }
@@ -149,8 +160,45 @@ fn add_shell_hint(mut error: ExprError, source: &str) -> ExprError {
 /// [`MAX_OUTPUT_BYTES`].
 pub fn render_json(value: &Json, scope: &Scope) -> Result<Json, ExprError> {
     let variables = scope.variable_names();
-    Renderer { scope, variables: &variables, bytes_left: MAX_OUTPUT_BYTES, tree_left: MAX_TREE }
-        .render(value, MAX_VALUE_DEPTH)
+    let render = || {
+        let start_cost = meter::total_cost();
+        Renderer { scope, variables: &variables, bytes_left: MAX_OUTPUT_BYTES, tree_left: MAX_TREE, start_cost }
+            .render(value, MAX_VALUE_DEPTH)
+    };
+    // If each expression waited for a thread, hundreds of partly rendered trees could be in memory.
+    if is_fast(value, &mut 0) { render() } else { run_blocking(render) }
+}
+
+/// Parses and renders a string, see [`Template::render`].
+pub fn render_text(text: &str, scope: &Scope) -> Result<String, ExprError> {
+    let render = || Template::parse(text, &scope.variable_names())?.render(scope);
+    if is_fast_text(text, &mut 0) { render() } else { run_blocking(render) }
+}
+
+/// Returns whether a JSON tree has only a few expressions, and none with a call or a loop. Adds their number to `count`.
+fn is_fast(value: &Json, count: &mut usize) -> bool {
+    match value {
+        Json::String(text) => is_fast_text(text, count),
+        Json::Array(items) => items.iter().all(|item| is_fast(item, count)),
+        Json::Object(fields) => fields.iter().all(|(key, field)| is_fast_text(key, count) && is_fast(field, count)),
+        _ => true,
+    }
+}
+
+fn is_fast_text(text: &str, count: &mut usize) -> bool {
+    text.split("${").skip(1).all(|inside| {
+        *count += 1;
+        *count <= MAX_FAST_EXPRESSIONS && matches!(scan(inside).end, ScanEnd::Brace(end) if !inside[..end].contains('('))
+    })
+}
+
+/// Returns an error if the cost of this thread has grown by more than [`MAX_TOTAL_COST`] since it was `start`.
+fn check_total_cost(start: u64, source: &str) -> Result<(), ExprError> {
+    if meter::total_cost() - start > MAX_TOTAL_COST {
+        let problem = format!("all expressions of a manifest or string must cost at most {MAX_TOTAL_COST} together");
+        return Err(ExprError::Evaluation { expression: Quoted::new(source), problem });
+    }
+    Ok(())
 }
 
 struct Renderer<'a> {
@@ -159,6 +207,8 @@ struct Renderer<'a> {
     bytes_left: usize,
     /// Memory that further rendered values can use, in bytes.
     tree_left: usize,
+    /// Value of [`meter::total_cost`] before the first expression.
+    start_cost: u64,
 }
 
 impl Renderer<'_> {
@@ -217,7 +267,7 @@ impl Renderer<'_> {
         let left = self.bytes_left.checked_sub(bytes).zip(self.tree_left.checked_sub(tree));
         (self.bytes_left, self.tree_left) =
             left.ok_or_else(|| ExprError::TooLarge { expression: Quoted::new(source) })?;
-        Ok(())
+        check_total_cost(self.start_cost, source)
     }
 }
 
