@@ -1,18 +1,20 @@
 //! `cargo xtask bench`: performance measurements of a release build (docs/development/performance.md).
 
-use std::process::{Command, Stdio};
+use std::{fs, process::{Command, Stdio}, time::Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::{cluster, kubectl::Kubectl, manifests, operator, operator_image, tools, workspace};
+use crate::{cluster, kubectl::Kubectl, manifests, operator, operator_image, suite, tools, workspace};
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 11] = [
+const BENCHMARKS: [&str; 13] = [
+    BUILD,
     ANALYSIS,
     VERDICTS,
     REPORT,
     manifests::NAME,
+    NEIGHBOR,
     "start",
     "step-latency",
     "throughput",
@@ -24,16 +26,20 @@ const BENCHMARKS: [&str; 11] = [
 const ANALYSIS: &str = "analysis";
 const VERDICTS: &str = "verdicts";
 const REPORT: &str = "report";
+const BUILD: &str = "build";
+const NEIGHBOR: &str = "neighbor";
+/// Benchmarks that use the development build.
+const WITHOUT_RELEASE: [&str; 3] = [BUILD, manifests::NAME, NEIGHBOR];
 
 /// Returns whether a benchmark needs a cluster.
 fn needs_cluster(name: &str) -> bool {
-    ![ANALYSIS, VERDICTS, REPORT].contains(&name)
+    ![BUILD, ANALYSIS, VERDICTS, REPORT].contains(&name)
 }
 
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: analysis, verdicts, report, manifests, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: build, analysis, verdicts, report, manifests, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
     /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
     #[arg(long, default_value = "bench")]
@@ -66,13 +72,10 @@ pub fn run(options: &Options) -> Result<()> {
         },
     };
     let uses_cluster = names.iter().any(|name| needs_cluster(name));
-    // The results of `manifests` don't depend on the speed of the operator.
-    if names != [manifests::NAME] {
+    if !names.iter().all(|name| WITHOUT_RELEASE.contains(name)) {
         eprintln!("building the release");
-        let mut build = vec!["build", "--quiet", "--profile", "dist", "--package", "soak-bench"];
-        if uses_cluster {
-            build.extend(["--package", "soak-operator"]);
-        }
+        // With only one of the packages, dependencies would have other features and be built again.
+        let build = ["build", "--quiet", "--profile=dist", "--package=soak-bench", "--package=soak-operator"];
         workspace::run("cargo", &build, &[])?;
     }
     let cluster = if uses_cluster {
@@ -108,8 +111,11 @@ pub fn run(options: &Options) -> Result<()> {
 }
 
 fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) -> Result<Value> {
-    if let Some(cluster) = cluster.filter(|_| name == manifests::NAME) {
-        return manifests::run(cluster, options.manifest.as_deref());
+    match (name, cluster) {
+        (BUILD, _) => return Ok(at_most(BUILD, "incrementalSeconds", measure_rebuild()?, 15.0)),
+        (NEIGHBOR, Some(cluster)) => return Ok(at_most(NEIGHBOR, "neighborSlowdown", suite::attack_neighbor(cluster)?, 1.1)),
+        (manifests::NAME, Some(cluster)) => return manifests::run(cluster, options.manifest.as_deref()),
+        _ => {}
     }
     let release = workspace::target().join("dist");
     let mut command = Command::new(release.join("soak-bench"));
@@ -140,6 +146,30 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
         bail!("soak-bench failed with {}", output.status);
     }
     serde_json::from_str(text.lines().last().unwrap_or_default()).context("the last line of soak-bench is not JSON")
+}
+
+/// Returns the seconds that the build and the tests of the engine take after a state machine has changed. Restores the changed file.
+fn measure_rebuild() -> Result<f64> {
+    const FILE: &str = "crates/engine/src/run.rs";
+    let test = || {
+        let (start, arguments) = (Instant::now(), ["test", "--quiet", "--package=soak-engine", "--lib"]);
+        workspace::run("cargo", &arguments, &[("CARGO_INCREMENTAL", "1")]).map(|()| start.elapsed().as_secs_f64())
+    };
+    let (path, original) = (workspace::root().join(FILE), workspace::read(FILE)?);
+    let changed = original.replace("MAX_ADVANCES: usize = ", "MAX_ADVANCES: usize = 1 + ");
+    ensure!(changed != original, "{FILE} no longer has the constant that this benchmark changes");
+    test()?;
+    fs::write(&path, changed)?;
+    let seconds = test();
+    fs::write(&path, original)?;
+    seconds
+}
+
+/// Returns the results of a benchmark with one measurement.
+fn at_most(benchmark: &str, name: &str, value: f64, goal: f64) -> Value {
+    let value = (value * 1e3).round() / 1e3;
+    let missed = (value > goal).then(|| format!("{name} is {value}; the goal is at most {goal}"));
+    json!({"bench": benchmark, name: value, "missed": missed.as_slice()})
 }
 
 /// Returns a table with the results of all benchmarks.

@@ -75,3 +75,19 @@ impl Kubectl {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use regex::Regex;
+
+    use crate::{image, workspace};
+
+    /// Without the group, a name is ambiguous if another CRD has the same kind.
+    #[test]
+    fn commands_use_full_names_of_resources() {
+        let short = Regex::new(r#""(soakrun|failureinjection|soaktemplate|soakschedule)s?[",/]"#).unwrap();
+        for path in image::files(&workspace::root().join("xtask/src")).unwrap() {
+            assert_eq!(short.find(&std::fs::read_to_string(&path).unwrap()), None, "{}", path.display());
+        }
+    }
+}

@@ -180,8 +180,8 @@ impl Namespace<'_> {
 
     /// Waits for the run, and verifies its verdict.
     fn verify(&self, soak: &Soak, defect: Option<&Defect>) -> Result<()> {
-        self.kubectl.run(&["wait", "soakrun", soak.name, "--for=condition=Completed", "--timeout=15m"])?;
-        let status = &self.kubectl.json(&["get", "soakrun", soak.name])?["status"];
+        self.kubectl.run(&["wait", "soakruns.soak.dev", soak.name, "--for=condition=Completed", "--timeout=15m"])?;
+        let status = &self.kubectl.json(&["get", "soakruns.soak.dev", soak.name])?["status"];
         let verdict = ["phase", "reason", "message"].map(|field| text(status, field)).join(": ");
         eprintln!("  {}: {verdict}", self.name);
         fs::write(
@@ -231,14 +231,14 @@ fn start_nightly(namespace: &Namespace<'_>, manifest: &str) -> Result<()> {
 }
 
 fn verify_nightly(namespace: &Namespace<'_>) -> Result<()> {
-    let schedule = namespace.kubectl.json(&["get", "soakschedule", "nightly"])?;
+    let schedule = namespace.kubectl.json(&["get", "soakschedules.soak.dev", "nightly"])?;
     let next = text(&schedule["status"], "nextScheduleTime");
     ensure!(next.ends_with("T02:00:00Z"), "the next scheduled time must be 02:00, but is {next}");
     for _ in 0..7 {
         namespace.run_plugin(&["trigger", "nightly", "--timeout=2m"])?;
     }
-    namespace.kubectl.run(&["wait", "soakrun", "nightly", "--for=delete", "--timeout=1m"])?;
-    let kept = namespace.kubectl.run(&["get", "soakruns", "--output=name"])?.lines().count();
+    namespace.kubectl.run(&["wait", "soakruns.soak.dev", "nightly", "--for=delete", "--timeout=1m"])?;
+    let kept = namespace.kubectl.run(&["get", "soakruns.soak.dev", "--output=name"])?.lines().count();
     ensure!(kept == 7, "the schedule must keep 7 of 8 runs, but kept {kept}");
     Ok(())
 }

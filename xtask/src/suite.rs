@@ -142,6 +142,18 @@ pub fn fuzz(seconds: u32) -> Result<()> {
     workspace::run("cargo", &arguments, &[("SOAK_TEST_FUZZ_SECONDS", &seconds.to_string())])
 }
 
+/// Attacks the operator for five minutes. Returns the ratio of the durations of another tenant's runs with and without the attack.
+///
+/// # Errors
+///
+/// Returns an error if a run of the other tenant fails.
+pub fn attack_neighbor(cluster: &Running) -> Result<f64> {
+    let mut environment = environment(cluster)?;
+    environment.push(("SOAK_TEST_ATTACK_SECONDS", "300".into()));
+    let results: Value = serde_json::from_str(&last_json("hostile", EXCLUSIVE_TESTS, &environment)?)?;
+    results["neighborSlowdown"].as_f64().context("the test printed no neighborSlowdown")
+}
+
 fn lint() -> Result<()> {
     part("formatting", || workspace::run("cargo", &["fmt", "--all", "--check"], &[]))?;
     part("text", text::lint)?;

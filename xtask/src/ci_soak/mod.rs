@@ -133,12 +133,12 @@ impl Session {
     fn execute(&self, scenario: &Scenario, hours: Option<f64>) -> Result<(Run, Operator)> {
         let name = scenario.name;
         let mut operator = self.start_operator(name, 0)?;
-        self.kubectl(&["delete", "soakrun", name, "--ignore-not-found", "--timeout=180s"])?;
+        self.kubectl(&["delete", "soakruns.soak.dev", name, "--ignore-not-found", "--timeout=180s"])?;
         let earlier_messages = self.messages(name)?.len();
         self.kubectl.apply(&manifest(name, hours)?.to_string())?;
         for (restarts, step) in (1..).zip(scenario.kill_operator_at) {
             let condition = format!("--for=jsonpath={{.status.currentStep}}={step}");
-            self.kubectl(&["wait", "soakrun", name, &condition, "--timeout=10m"])?;
+            self.kubectl(&["wait", "soakruns.soak.dev", name, &condition, "--timeout=10m"])?;
             drop(operator);
             eprintln!("  killed the operator at {step}");
             thread::sleep(OUTAGE);
@@ -163,7 +163,7 @@ impl Session {
 
     fn read_run(&self, name: &str, status: Value) -> Result<Run> {
         let metadata =
-            |field| self.kubectl(&["get", "soakrun", name, &format!("--output=jsonpath={{.metadata.{field}}}")]);
+            |field| self.kubectl(&["get", "soakruns.soak.dev", name, &format!("--output=jsonpath={{.metadata.{field}}}")]);
         let uid = metadata("uid")?;
         // The run keeps its finalizer until its last notification is sent.
         let deadline = Instant::now() + END_LIMIT;
@@ -211,7 +211,7 @@ impl Session {
         let name =
             self.kubectl(&["create", "-f", &manifest.to_string_lossy(), "--output=jsonpath={.metadata.name}"])?;
         let status = example::follow(&self.kubectl, NAME, &name, example::LIMIT)?;
-        self.kubectl(&["delete", "soakrun", &name, "--timeout=180s"])?;
+        self.kubectl(&["delete", "soakruns.soak.dev", &name, "--timeout=180s"])?;
         Ok(status)
     }
 
