@@ -14,64 +14,55 @@ use kube::{Api, Client};
 use lru::LruCache;
 use parking_lot::Mutex;
 
+use soak_net::fair::FairSemaphore;
+
 /// Maximum number of cached definitions.
 const MAX_DEFINITIONS: NonZeroUsize = NonZeroUsize::new(256).expect("not zero");
+
+/// Maximum number of concurrent reads. Runs that start together would otherwise all read the same definition.
+const MAX_READS: usize = 8;
 
 /// Time for which a definition is not checked again.
 const TTL: Duration = Duration::from_secs(10);
 
 /// CRD without its schemas.
+#[derive(Clone)]
 pub struct Definition {
     pub metadata: ObjectMeta,
     /// Versions that the API server serves.
     pub served: Vec<String>,
 }
 
-/// Cached definition with the time of its last check.
-struct CachedDefinition {
-    checked_at: Instant,
-    metadata: ObjectMeta,
-    served: Vec<String>,
+/// Cache of definitions.
+pub struct DefinitionCache {
+    /// Definitions by name, with the time of their last check.
+    known: Mutex<LruCache<String, (Instant, Definition)>>,
+    reads: FairSemaphore,
 }
-
-impl CachedDefinition {
-    /// Returns whether the definition has not changed since it was cached.
-    fn has_same_generation(&self, other: &ObjectMeta) -> bool {
-        (&self.metadata.uid, self.metadata.generation) == (&other.uid, other.generation)
-    }
-
-    fn to_definition(&self) -> Definition {
-        Definition { metadata: self.metadata.clone(), served: self.served.clone() }
-    }
-}
-
-/// Cache of definitions by name.
-pub struct DefinitionCache(Mutex<LruCache<String, CachedDefinition>>);
 
 impl DefinitionCache {
     pub fn new() -> Self {
-        Self(Mutex::new(LruCache::new(MAX_DEFINITIONS)))
+        Self { known: Mutex::new(LruCache::new(MAX_DEFINITIONS)), reads: FairSemaphore::new(MAX_READS) }
     }
 
     /// Returns a definition that was checked less than [`TTL`] ago, or `None` if it can't be read. Reads the whole
-    /// definition only if it has changed.
-    pub async fn get(&self, client: &Client, name: &str) -> Option<Definition> {
-        if let Some(known) = self.0.lock().get(name).filter(|known| known.checked_at.elapsed() < TTL) {
-            return Some(known.to_definition());
-        }
-        let api: Api<CustomResourceDefinition> = Api::all(client.clone());
-        let at = Instant::now();
+    /// definition only if it has changed. `namespace` is that of the run.
+    pub async fn get(&self, client: &Client, namespace: &str, name: &str) -> Option<Definition> {
+        let _permit = self.reads.acquire(namespace).await;
+        let known = match self.known.lock().get(name).cloned() {
+            Some((checked_at, known)) if checked_at.elapsed() < TTL => return Some(known),
+            known => known.map(|(_, known)| known),
+        };
+        let (api, checked_at) = (Api::<CustomResourceDefinition>::all(client.clone()), Instant::now());
         let metadata = api.get_metadata_opt(name).await.ok()??.metadata;
-        if let Some(known) = self.0.lock().get_mut(name).filter(|known| known.has_same_generation(&metadata)) {
-            known.checked_at = at;
-            known.metadata = metadata;
-            return Some(known.to_definition());
-        }
-        let CustomResourceDefinition { metadata, spec, .. } = api.get_opt(name).await.ok()??;
-        let served: Vec<String> = spec.versions.into_iter().filter(|it| it.served).map(|it| it.name).collect();
-        let known = CachedDefinition { checked_at: at, metadata, served };
-        let definition = known.to_definition();
-        self.0.lock().put(name.to_owned(), known);
+        let unchanged = known.filter(|it| (&it.metadata.uid, it.metadata.generation) == (&metadata.uid, metadata.generation));
+        let definition = if let Some(known) = unchanged {
+            Definition { metadata, ..known }
+        } else {
+            let CustomResourceDefinition { metadata, spec, .. } = api.get_opt(name).await.ok()??;
+            Definition { metadata, served: spec.versions.into_iter().filter(|it| it.served).map(|it| it.name).collect() }
+        };
+        self.known.lock().put(name.to_owned(), (checked_at, definition.clone()));
         Some(definition)
     }
 }

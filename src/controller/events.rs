@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use tracing::warn;
 
 use soak_api::{names, records::digest, text};
-use soak_net::fair::{FairPermit, FairSemaphore};
+use soak_net::{cluster::error::{Class, classify}, fair::{FairPermit, FairSemaphore}};
 use soak_plan::{ObjectEvent, ObjectEventType};
 
 /// Number of tasks that write events. One task is too slow when hundreds of runs start at the same time.
@@ -67,7 +67,9 @@ impl EventRecorder {
                     secondary: None,
                 };
                 // Events are best effort. The API server rejects them while the namespace is being deleted.
-                if let Err(error) = recorder.publish(&event, &regarding).await {
+                if let Err(error) = recorder.publish(&event, &regarding).await
+                    && classify(&error).class != Class::NamespaceTerminating
+                {
                     warn!(reason = event.reason, %error, "failed to write an event");
                 }
             }

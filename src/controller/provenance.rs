@@ -188,14 +188,15 @@ async fn crd_versions(task_ctx: &TaskContext, spec: &Value) -> Vec<CrdVersion> {
     };
     let ctx = &task_ctx.ctx;
     let own = ctx.clusters.operator_cluster();
-    let Ok(client) = own.clients.client(&run_identity(&task_ctx.run).account()) else { return Vec::new() };
+    let account = run_identity(&task_ctx.run).account();
+    let Ok(client) = own.clients.client(&account) else { return Vec::new() };
     let mut found = Vec::new();
     for (version, kind) in named.into_iter().filter(|(version, _)| custom(version)).take(MAX_CRDS) {
         let Ok(kind) = own.kinds.get(&client, &group_version_kind(&version, &kind)).await else {
             continue;
         };
         let name = kind.plural_and_group();
-        let Some(Definition { metadata, served }) = ctx.definitions.get(&ctx.client, &name).await else { continue };
+        let Some(Definition { metadata, served }) = ctx.definitions.get(&ctx.client, &account.namespace, &name).await else { continue };
         let labels = metadata.labels.iter().chain(metadata.annotations.iter()).flatten();
         let labels = labels.filter(|(name, _)| VERSION_LABELS.contains(&name.as_str()));
         found.push(CrdVersion {
