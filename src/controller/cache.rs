@@ -130,7 +130,11 @@ impl RunCache {
 
     /// Returns the run as the operator wrote it last, unless the watch has returned a newer version.
     pub fn latest(&self, cached: &ObjectMeta) -> Option<Arc<SoakRun>> {
-        self.inner.lock().latest.clone().filter(|written| resource_version(&written.metadata) >= resource_version(cached))
+        self.inner
+            .lock()
+            .latest
+            .clone()
+            .filter(|written| resource_version(&written.metadata) >= resource_version(cached))
     }
 
     /// Drops the parsed run if the watch cache contains the same version, because idle runs should need little memory.

@@ -15,7 +15,11 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value, value::RawValue};
 
 use super::cached_content::{CachedObject, Content, MAX_SHORT_CONTENT};
-use soak_api::{SoakRun, SoakSchedule, limits, names::{FINALIZER, reason}, status::RunPhase};
+use soak_api::{
+    SoakRun, SoakSchedule, limits,
+    names::{FINALIZER, reason},
+    status::RunPhase,
+};
 use soak_engine::schedule::RunObservation;
 use soak_plan::template;
 

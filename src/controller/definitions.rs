@@ -55,12 +55,16 @@ impl DefinitionCache {
         };
         let (api, checked_at) = (Api::<CustomResourceDefinition>::all(client.clone()), Instant::now());
         let metadata = api.get_metadata_opt(name).await.ok()??.metadata;
-        let unchanged = known.filter(|it| (&it.metadata.uid, it.metadata.generation) == (&metadata.uid, metadata.generation));
+        let unchanged =
+            known.filter(|it| (&it.metadata.uid, it.metadata.generation) == (&metadata.uid, metadata.generation));
         let definition = if let Some(known) = unchanged {
             Definition { metadata, ..known }
         } else {
             let CustomResourceDefinition { metadata, spec, .. } = api.get_opt(name).await.ok()??;
-            Definition { metadata, served: spec.versions.into_iter().filter(|it| it.served).map(|it| it.name).collect() }
+            Definition {
+                metadata,
+                served: spec.versions.into_iter().filter(|it| it.served).map(|it| it.name).collect(),
+            }
         };
         self.known.lock().put(name.to_owned(), (checked_at, definition.clone()));
         Some(definition)

@@ -12,7 +12,10 @@ use tokio::sync::mpsc;
 use tracing::warn;
 
 use soak_api::{names, records::digest, text};
-use soak_net::{cluster::error::{Class, classify}, fair::{FairPermit, FairSemaphore}};
+use soak_net::{
+    cluster::error::{Class, classify},
+    fair::{FairPermit, FairSemaphore},
+};
 use soak_plan::{ObjectEvent, ObjectEventType};
 
 /// Number of tasks that write events. One task is too slow when hundreds of runs start at the same time.

@@ -102,8 +102,7 @@ pub async fn containers(task_ctx: &TaskContext, section: &SectionStatus) -> BTre
 
 impl LogReader<'_> {
     async fn read(&self, log: LogSource<'_>) -> Result<Option<PodLog>, StoreError> {
-        let followed =
-            self.cache.streams.wait_for_result(&log.pod, self.object_store.is_some(), LOG_END_TIMEOUT).await;
+        let followed = self.cache.streams.wait_for_result(&log.pod, self.object_store.is_some(), LOG_END_TIMEOUT).await;
         if let Some((tail, stored)) = followed {
             // A record in a ConfigMap names the file before it is uploaded. `records::forward_records` waits for the
             // upload.

@@ -108,7 +108,7 @@ pub(crate) struct ControllerContext {
     metrics: Metrics,
     health: Health,
     wakeups: Wakeups<SoakRun>,
-    kubernetes_version: String,
+    kubernetes_version: parking_lot::Mutex<String>,
     step_settings: soak_actions::steps::StepSettings,
 }
 
@@ -155,7 +155,7 @@ impl Operator {
             caches: reconcile::Caches::default(),
             events: events::EventRecorder::start(&client, settings.instance.clone()),
             queue: queue::Queue::new(metrics.clone()),
-            kubernetes_version: version.git_version,
+            kubernetes_version: version.git_version.into(),
             client,
             metrics,
             health,
@@ -204,7 +204,9 @@ impl Operator {
         controllers.spawn(schedule::run(ctx.clone(), settings.namespace.clone(), owned, shutdown.clone()));
         controllers.spawn(template_status::run(ctx.clone(), settings.namespace, shutdown.clone()));
         let gauges = tokio::spawn(update_run_gauges(store.clone(), ctx.clone()));
-        let heartbeat = tokio::spawn(ctx.clusters.operator_cluster().pods.clone().detect_interruptions());
+        let (pods, shared) = (ctx.clusters.operator_cluster().pods.clone(), ctx.clone());
+        let heartbeat =
+            tokio::spawn(pods.detect_interruptions(move |version| *shared.kubernetes_version.lock() = version));
         let controller = soakrun::RunController::new(ctx, settings.concurrency);
         controllers.spawn(reconcile::run(Arc::new(controller), store, watched, wakes, shutdown));
         controllers.join_all().await;

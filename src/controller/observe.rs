@@ -103,7 +103,7 @@ fn observe_clusters(
             None => ClusterObservation {
                 reachable: true,
                 reason: reason::REACHABLE.into(),
-                version: Some(ctx.kubernetes_version.clone()),
+                version: Some(ctx.kubernetes_version.lock().clone()),
                 cluster_id: OPERATOR_CLUSTER.into(),
                 ..ClusterObservation::default()
             },

@@ -157,7 +157,7 @@ async fn provenance(task_ctx: &TaskContext) -> Result<Provenance, StoreError> {
         spec: (spec.to_string().len() <= MAX_SPEC).then_some(spec),
         template: run.spec.template_ref.as_ref().map(|template| template.name.clone()),
         operator_version: env!("CARGO_PKG_VERSION").into(),
-        kubernetes_version: ctx.kubernetes_version.clone(),
+        kubernetes_version: ctx.kubernetes_version.lock().clone(),
         written_at: clock::now().trunc_subsecs(3),
     })
 }
@@ -196,7 +196,10 @@ async fn crd_versions(task_ctx: &TaskContext, spec: &Value) -> Vec<CrdVersion> {
             continue;
         };
         let name = kind.plural_and_group();
-        let Some(Definition { metadata, served }) = ctx.definitions.get(&ctx.client, &account.namespace, &name).await else { continue };
+        let Some(Definition { metadata, served }) = ctx.definitions.get(&ctx.client, &account.namespace, &name).await
+        else {
+            continue;
+        };
         let labels = metadata.labels.iter().chain(metadata.annotations.iter()).flatten();
         let labels = labels.filter(|(name, _)| VERSION_LABELS.contains(&name.as_str()));
         found.push(CrdVersion {

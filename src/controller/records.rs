@@ -471,7 +471,7 @@ pub async fn comparable_environment(task_ctx: &TaskContext) -> Environment {
 fn environment(task_ctx: &TaskContext, status: &SoakRunStatus) -> Environment {
     let TaskContext { ctx, plan, run, .. } = task_ctx;
     Environment {
-        kubernetes_version: ctx.kubernetes_version.clone(),
+        kubernetes_version: ctx.kubernetes_version.lock().clone(),
         operator_version: env!("CARGO_PKG_VERSION").into(),
         parameters: plan.parameters.clone(),
         spec_digest: status.spec_digest.clone(),

@@ -94,8 +94,9 @@ where
 {
     // kube logs each response with a status of 500 or more as an error, even one from a monitored Service. Callers report failed requests.
     let quiet = if filter.contains("kube_client") { "" } else { ",kube_client::client::builder=off" };
-    let directives =
-        EnvFilter::builder().parse(format!("{filter}{quiet}")).map_err(|error| LoggingError::Filter(filter.to_owned(), error))?;
+    let directives = EnvFilter::builder()
+        .parse(format!("{filter}{quiet}"))
+        .map_err(|error| LoggingError::Filter(filter.to_owned(), error))?;
     let layer = match format {
         LogFormat::Json => JsonLayer { writer }.boxed(),
         LogFormat::Text => {

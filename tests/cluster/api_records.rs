@@ -41,6 +41,7 @@ fn record(run: &RunRef, cycle: u32, log: &str) -> CycleRecord {
         finished_at: Some(now),
         outcome: Some(Outcome::Succeeded),
         failure: None,
+        was_suspended: false,
         steps: vec![step; 64],
     };
     let section = SectionStatus {

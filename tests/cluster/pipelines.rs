@@ -93,6 +93,15 @@ async fn wait_for_problem(namespace: &Namespace, arguments: &[&str], expected: &
 #[tokio::test]
 async fn doctor_finds_missing_operator_permission_image_node_and_quota() {
     let namespace = Namespace::create("doctor").await;
+    // The doctor must not recommend permissions for a tenant's Deployment with the label of the operator.
+    let labels = json!({"app.kubernetes.io/part-of": "soak-operator"});
+    let pod = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
+    namespace
+        .apply(json!({
+            "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "soak-operator", "labels": labels},
+            "spec": {"replicas": 0, "selector": {"matchLabels": labels}, "template": pod},
+        }))
+        .await;
     wait_for_problem(&namespace, &[], "No Deployment of the operator").await;
     let operator = Operator::start(&namespace);
     let (mut image, mut node) = (script("true"), script("true"));

@@ -167,7 +167,14 @@ fn long_metric_is_not_repeated_for_each_phase() {
 #[test]
 fn nested_expressions_do_not_keep_copies_of_large_value() {
     let scope = Scope::new().with("r", json!({"a": vec!["abcdefgh"; 30_000]}));
-    for form in ["r.a - r.a == 1 || (#)", "1 < r || (#)", "r[r] || (#)", "r in r || (#)", "r.?a == dyn(#)", "r.?a[dyn(#)].hasValue()"] {
+    for form in [
+        "r.a - r.a == 1 || (#)",
+        "1 < r || (#)",
+        "r[r] || (#)",
+        "r in r || (#)",
+        "r.?a == dyn(#)",
+        "r.?a[dyn(#)].hasValue()",
+    ] {
         let source = (0..9).fold("true".to_owned(), |inner, _| form.replace('#', &inner));
         let condition = Condition::parse(&source, &scope.variable_names()).unwrap();
         let result = bounded(form, || condition.evaluate(&scope));

@@ -1,6 +1,10 @@
 //! `cargo xtask bench`: performance measurements of a release build (docs/development/performance.md).
 
-use std::{fs, process::{Command, Stdio}, time::Instant};
+use std::{
+    fs,
+    process::{Command, Stdio},
+    time::Instant,
+};
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
@@ -113,7 +117,9 @@ pub fn run(options: &Options) -> Result<()> {
 fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) -> Result<Value> {
     match (name, cluster) {
         (BUILD, _) => return Ok(at_most(BUILD, "incrementalSeconds", measure_rebuild()?, 15.0)),
-        (NEIGHBOR, Some(cluster)) => return Ok(at_most(NEIGHBOR, "neighborSlowdown", suite::attack_neighbor(cluster)?, 1.1)),
+        (NEIGHBOR, Some(cluster)) => {
+            return Ok(at_most(NEIGHBOR, "neighborSlowdown", suite::attack_neighbor(cluster)?, 1.1));
+        }
         (manifests::NAME, Some(cluster)) => return manifests::run(cluster, options.manifest.as_deref()),
         _ => {}
     }

@@ -44,7 +44,7 @@ impl Severity {
 }
 
 /// Effect of a firing alert on the run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum AlertPolicy {
     /// The alert is recorded and doesn't affect the run.
     #[default]

@@ -338,6 +338,9 @@ pub struct SoakRunStatus {
     /// Start of the first cycle, while all cycles have failed with the same infrastructure error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failing_since: Option<DateTime<Utc>>,
+    /// Number of cycles that failed with an infrastructure error.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub infrastructure_failures: u32,
     /// Number of completed cycles and of all cycles, such as `12/20`.
     #[serde(default)]
     pub progress: String,
@@ -433,6 +436,7 @@ impl Default for SoakRunStatus {
             setup_completed: false,
             cycles: CycleCounts::default(),
             failing_since: None,
+            infrastructure_failures: 0,
             progress: String::new(),
             current_step: String::new(),
             success_rate: String::new(),

@@ -53,6 +53,7 @@ pub(super) fn new(plan: &PhasePlan, at: DateTime<Utc>) -> PhaseStatus {
         finished_at: None,
         outcome: None,
         failure: None,
+        was_suspended: false,
         steps: plan
             .steps
             .iter()
@@ -96,6 +97,7 @@ pub(super) fn advance(
     section: &SectionContext<'_>,
     context: &mut Context<'_>,
 ) {
+    phase.was_suspended |= section.suspended && phase.steps.iter().any(|step| step.state == StepState::Waiting);
     let before = section.evaluates_expressions.then(|| phase.steps.clone());
     for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps) {
         step::observe(&section.step_input(plan, step_plan, phase.failure.as_ref()), status, context);

@@ -273,6 +273,10 @@ fn update_suspension(status: &mut SoakRunStatus, context: &mut Context<'_>) {
                 section.deadline += pause;
                 if let Some(phase) = section.phases.last_mut() {
                     phase.deadline.iter_mut().for_each(|deadline| *deadline += pause);
+                    if phase.steps.iter().all(|step| step.started_at.is_none()) {
+                        // The `initialDelay` of injections starts with the first step.
+                        phase.started_at = phase.started_at.max(context.now);
+                    }
                     // A blocked step did not try to start.
                     let blocked = phase.steps.iter_mut().filter_map(|step| step.blocked_at.as_mut());
                     blocked.for_each(|at| *at = (*at + pause).min(context.now));

@@ -405,6 +405,11 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
         if let Some(unreachable) = unreachable {
             set_message(step, reason::CLUSTER_UNREACHABLE, &unreachable.message);
         }
+        let was_interrupted = context.observations.since.zip(step.started_at).is_some_and(|(since, at)| at < since);
+        if was_interrupted && matches!(input.plan.action, Action::Http(_)) {
+            // The time without an operator must not count as the response time of the server.
+            step.started_at = Some(context.now);
+        }
         check_timeout(input, step, false, context);
         // The same attempt starts again when its cluster is reachable.
         if step.state == StepState::Active && !is_unreachable {

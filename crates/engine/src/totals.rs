@@ -63,6 +63,7 @@ fn add_cycle(
     }
     let infrastructure_failure =
         section.failure.as_ref().filter(|it| outcome == Outcome::Failed && is_infrastructure(it));
+    status.infrastructure_failures += u32::from(infrastructure_failure.is_some());
     status.failing_since = match (infrastructure_failure, status.recent_cycles.last()) {
         (Some(_), None) => Some(section.started_at),
         (Some(failure), Some(last)) if last.reason.starts_with(&format!("{}: ", failure.reason)) => {
@@ -102,15 +103,19 @@ fn add_cycle(
 
 /// Adds the durations of successful cycles and phases, and the numeric outputs of finished steps.
 fn record_metrics(section: &SectionStatus, status: &mut SoakRunStatus) {
+    // Later runs compare their checks with these metrics, and checks ignore an unaffected system.
+    let had_effect =
+        section.failure.as_ref().is_none_or(|failure| failure.reason != soak_api::names::reason::NO_EFFECT);
     if let Some(seconds) = cycle_seconds(section) {
         record_metric(status, "cycle", seconds);
     }
     for phase in &section.phases {
-        if let Some(seconds) = phase_seconds(phase) {
+        if let Some(seconds) = phase_seconds(phase).filter(|_| had_effect) {
             record_metric(status, &format!("phases.{}", phase.name), seconds);
         }
     }
-    for step in section.phases.iter().flat_map(|phase| &phase.steps).filter(|step| step.state.has_run()) {
+    let steps = section.phases.iter().flat_map(|phase| &phase.steps).filter(|step| step.state.has_run());
+    for step in steps.filter(|step| had_effect || step.outputs.contains_key("injectedAt")) {
         for (name, value) in
             step.outputs.iter().filter_map(|(name, value)| OutputValue::as_number(value).map(|value| (name, value)))
         {
@@ -119,17 +124,17 @@ fn record_metrics(section: &SectionStatus, status: &mut SoakRunStatus) {
     }
 }
 
-/// Returns the duration of a successful cycle.
+/// Returns the duration of a successful cycle that no suspension has delayed.
 pub(super) fn cycle_seconds(cycle: &SectionStatus) -> Option<f64> {
     let finished = cycle.finished_at.filter(|_| cycle.outcome == Some(Outcome::Succeeded))?;
-    Some(seconds(finished - cycle.started_at))
+    cycle.phases.iter().all(|phase| !phase.was_suspended).then(|| seconds(finished - cycle.started_at))
 }
 
-/// Returns the duration of a successful phase. A phase whose condition is false has no duration.
+/// Returns the duration of a successful phase that no suspension has delayed. A phase whose condition is false has no duration.
 pub(super) fn phase_seconds(phase: &PhaseStatus) -> Option<f64> {
     let has_run = phase.steps.iter().any(|step| step.state.has_run());
     let finished = phase.finished_at.filter(|_| has_run && phase.outcome == Some(Outcome::Succeeded))?;
-    Some(seconds(finished - phase.first_started_at))
+    (!phase.was_suspended).then(|| seconds(finished - phase.first_started_at))
 }
 
 fn seconds(span: chrono::TimeDelta) -> f64 {

@@ -1,6 +1,6 @@
 //! Verdict of a run and the statistics that support it.
 
-use super::checks;
+use super::{checks, monitor};
 use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
     criteria::EarlyStop,
@@ -62,9 +62,16 @@ pub(super) fn format_success_rate(plan: &Plan, status: &SoakRunStatus) -> String
 /// Evaluates the criteria of a run. Returns the reason and the message of the verdict.
 pub(super) fn evaluate(plan: &Plan, status: &SoakRunStatus) -> (&'static str, String) {
     let (reason, message) = evaluate_criteria(plan, status);
-    // All cycles have failed with the same error of the environment, which says nothing about the system.
-    let is_infrastructure = reason == reason::CRITERIA_NOT_MET && status.failing_since.is_some();
+    // Errors of the environment say nothing about the system, but a check of its successful cycles does.
+    let has_failed_check = status.check_results().iter().any(|it| it.status.outcome == Outcome::Failed);
+    let is_infrastructure = reason == reason::CRITERIA_NOT_MET
+        && status.infrastructure_failures == status.cycles.failed
+        && !(has_failed_check && status.cycles.succeeded > 0);
     let reason = if is_infrastructure { reason::INFRASTRUCTURE_ERROR } else { reason };
+    let (reason, message) = match monitor::describe_failed_monitor(plan, status) {
+        Some(problem) if reason == reason::CRITERIA_MET => (reason::INCONCLUSIVE, format!("{problem}; {message}")),
+        _ => (reason, message),
+    };
     let (reason, message) = apply_checks(reason, message, status);
     (reason, message + &describe_missing_faults(plan, status))
 }

@@ -59,7 +59,11 @@ pub fn resolve(
     run_blocking(|| merge_with_run(template, run, specified))
 }
 
-fn merge_with_run(template: &SoakTemplateSpec, run: &SoakRunSpec, specified: &BTreeSet<String>) -> Result<SoakRunSpec, PlanError> {
+fn merge_with_run(
+    template: &SoakTemplateSpec,
+    run: &SoakRunSpec,
+    specified: &BTreeSet<String>,
+) -> Result<SoakRunSpec, PlanError> {
     let path = "the template's spec.runSpec";
     let mut fields = template_fields(template, path)?;
     let mut parameters = merge_parameters(&template.parameters, run)?;

@@ -24,14 +24,13 @@ use kube::{
 use tracing::{Instrument, info, info_span};
 
 use super::{
-    write,
     ControllerContext,
     backoff::Backoff,
     cached_content,
     cached_object::Cached,
     reconcile::{self, Caches, ReconcileError, Reconciler, Turn},
     wakeups::Wakeups,
-    watch,
+    watch, write,
 };
 use cache::InjectionCache;
 use effects::PerformResult;

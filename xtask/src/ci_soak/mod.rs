@@ -162,8 +162,9 @@ impl Session {
     }
 
     fn read_run(&self, name: &str, status: Value) -> Result<Run> {
-        let metadata =
-            |field| self.kubectl(&["get", "soakruns.soak.dev", name, &format!("--output=jsonpath={{.metadata.{field}}}")]);
+        let metadata = |field| {
+            self.kubectl(&["get", "soakruns.soak.dev", name, &format!("--output=jsonpath={{.metadata.{field}}}")])
+        };
         let uid = metadata("uid")?;
         // The run keeps its finalizer until its last notification is sent.
         let deadline = Instant::now() + END_LIMIT;

@@ -187,6 +187,7 @@ impl Fetcher {
         let started = Instant::now();
         let response = tokio::time::timeout(self.timeout.mul_f64(0.9), request).await;
         let millis = u32::try_from(started.elapsed().as_millis()).unwrap_or(u32::MAX);
+        let timed_out = response.is_err();
         // A failed request is a result that the monitor evaluates. Only a forbidden request is an error of the monitor.
         let mut response = match response {
             Ok(Ok(Ok(response))) => response,
@@ -196,7 +197,8 @@ impl Fetcher {
             Err(_) => empty_response("no complete response in time"),
         };
         response["durationMilliseconds"] = json!(millis);
-        let sample = (response["status"] != json!(0)).then(|| f64::from(millis));
+        // Without timeouts, the samples would lack the slowest requests.
+        let sample = (timed_out || response["status"] != json!(0)).then(|| f64::from(millis));
         Ok(Some(with_cluster(&cluster_name, vec![Subject { name: String::new(), sample, value: response }])))
     }
 }

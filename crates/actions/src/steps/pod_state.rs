@@ -147,7 +147,8 @@ fn main_container_failure(
     if timed_out {
         return Some(timeout_failure(pod));
     }
-    if let Some(failure) = disruption_failure(pod).filter(|_| terminated.was_killed()) {
+    // If the kubelet ends a pod, it sets a reason. A container that handles SIGTERM can then have any exit code.
+    if let Some(failure) = disruption_failure(pod).filter(|_| terminated.was_killed() || !pod.reason.is_empty()) {
         return Some(failure);
     }
     if pod.deletion_timestamp.is_some_and(|_| ended_by_deletion(pod, terminated)) {

@@ -316,3 +316,11 @@ fn running_container_is_not_ready_until_its_probe_succeeds() {
     let observation = evaluate(&pod(&status, None), at(9));
     assert!(matches!(observation, StepObservation::NotReady { since: Some(since), .. } if since == at(2)));
 }
+
+#[test]
+fn evicted_container_that_handles_sigterm_fails_transiently() {
+    for (exit_code, reason) in [(0, "Completed"), (1, "Error")] {
+        let status = with_phase(terminated(exit_code, reason, "", 10), "Failed", "Evicted");
+        assert_eq!(failure(evaluate(&pod(&status, None), at(10))), ("Evicted".into(), true));
+    }
+}

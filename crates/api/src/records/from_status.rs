@@ -88,6 +88,7 @@ fn phase_record(phase: &PhaseStatus, logs: &BTreeMap<String, LogTail>) -> PhaseR
         finished_at,
         outcome,
         failure,
+        was_suspended: _,
         steps,
     } = phase;
     PhaseRecord {

@@ -99,6 +99,7 @@ pub(super) fn section() -> SectionStatus {
         finished_at: Some(at(to)),
         outcome,
         failure: (outcome != Some(Outcome::Succeeded)).then(failure),
+        was_suspended: false,
         steps,
     };
     SectionStatus {

@@ -203,6 +203,7 @@ fn built(shape: &SectionShape) -> CycleRecord {
     let template = &section().phases[0];
     let phases = steps.chunks(256_usize.div_ceil(shape.phases)).map(|steps| PhaseStatus {
         failure: Some(failure.clone()),
+        was_suspended: false,
         steps: steps.to_vec(),
         ..template.clone()
     });

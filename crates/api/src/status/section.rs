@@ -237,6 +237,9 @@ pub struct PhaseStatus {
     /// Cause of the failure. It is set while the steps are still being stopped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
+    /// Whether the run was suspended before all steps of the phase had started.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_suspended: bool,
     /// State of each step, in the order of the spec.
     pub steps: Vec<StepStatus>,
 }

@@ -396,6 +396,7 @@ mod tests {
             finished_at: None,
             outcome: None,
             failure: None,
+            was_suspended: false,
             steps: vec![step("load", StepState::Active), step("roll", StepState::Succeeded)],
         };
         SoakRunStatus {

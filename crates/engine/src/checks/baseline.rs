@@ -43,6 +43,8 @@ pub fn add(
         let summarized = earlier.metrics.iter().filter(|it| it.name == *metric).map(|it| (it.mean, it.count));
         if let Some(mean) = checked.filter_map(|it| Some((it.mean?, it.samples))).chain(summarized).next() {
             data.means.entry(metric.clone()).or_default().push(mean);
+        } else if plan.criteria.baseline.as_ref().is_some_and(|baseline| baseline.last_runs.is_none()) {
+            return Err(format!("run {name} has not measured {metric}"));
         }
     }
     data.runs.push(name);

@@ -7,7 +7,7 @@ use soak_analysis::{Samples, Series, Sketch};
 use soak_api::{
     criteria::Statistic,
     names::reason,
-    status::{ChecksState, Outcome, OutputValue, SectionStatus},
+    status::{ChecksState, Outcome, OutputValue, SectionStatus, StepState},
 };
 use soak_plan::{
     Observations,
@@ -17,20 +17,21 @@ use soak_plan::{
 /// Samples of a check.
 pub(super) struct CheckSamples {
     pub(super) values: Samples,
-    /// Divisors of a ratio. Otherwise, 1 for each problem: an unusable output, or an evaluation of a monitor in which an alert condition
-    /// was true. Other evaluations add 0.
-    pub(super) basis: Samples,
+    /// Divisors of a ratio.
+    pub(super) divisors: Samples,
+    /// 1 for each unusable output, and for each evaluation of a monitor in which an alert condition was true. Other evaluations add 0.
+    pub(super) problems: Samples,
 }
 
 impl CheckSamples {
     pub(super) fn load(check: &CheckPlan, state: &ChecksState) -> Self {
-        let stored = state.samples.get(&check.name).map(|both| both.each_ref().map(|text| Samples::from_text(text)));
-        let [values, basis] = stored.unwrap_or_default();
-        Self { values, basis }
+        let stored = state.samples.get(&check.name).map(|all| all.each_ref().map(|text| Samples::from_text(text)));
+        let [values, divisors, problems] = stored.unwrap_or_default();
+        Self { values, divisors, problems }
     }
 
     pub(super) fn store(&self, check: &CheckPlan, state: &mut ChecksState) {
-        state.samples.insert(check.name.clone(), [self.values.to_text(), self.basis.to_text()]);
+        state.samples.insert(check.name.clone(), [&self.values, &self.divisors, &self.problems].map(Samples::to_text));
     }
 
     /// Adds the values that a cycle has measured.
@@ -42,14 +43,14 @@ impl CheckSamples {
         let at = cycle.started_at.timestamp_millis();
         let (values, per) = match (read(&check.metric.source, check.statistic, cycle), &check.per) {
             (Some(values), None) => return self.values.record(at, &values),
-            (None, None) => return self.basis.record(at, &Sketch::of(1.0)),
-            (values, Some(per)) => (values.unwrap_or_default(), per),
+            (None, _) => return self.problems.record(at, &Sketch::of(1.0)),
+            (Some(values), Some(per)) => (values, per),
         };
         let divisors = read(&per.source, check.statistic, cycle).unwrap_or_default();
         // A cycle with only one of the two values would distort the ratio.
         if !values.is_empty() && !divisors.is_empty() {
             self.values.record(at, &Sketch::of(values.sum()));
-            self.basis.record(at, &Sketch::of(divisors.sum()));
+            self.divisors.record(at, &Sketch::of(divisors.sum()));
         }
     }
 
@@ -69,7 +70,7 @@ impl CheckSamples {
             let first_end = start.saturating_add_unsigned(observation.interval_milliseconds);
             samples.series.merge_range(new, from.max(first_end - 1), until);
         };
-        merge(&mut self.basis, &observation.failures);
+        merge(&mut self.problems, &observation.failures);
         if let MetricSource::Usage { resource, .. } = source {
             let pods = observation.pods.pods().iter().filter_map(|pod| pod.series.get(resource));
             pods.for_each(|series| merge(&mut self.values, series));
@@ -92,11 +93,16 @@ fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> O
         MetricSource::Output { step, name } => {
             // Steps of different phases can have the same name.
             let steps = cycle.phases.iter().flat_map(|phase| &phase.steps);
-            let outputs =
-                steps.filter(|it| it.name == *step && it.state.has_run()).filter_map(|it| it.outputs.get(name));
             let mut all = Sketch::default();
-            for output in outputs {
-                all.merge(&read_output(output, statistic)?);
+            for step in steps.filter(|it| it.name == *step && it.state.has_run()) {
+                match step.outputs.get(name) {
+                    Some(output) => all.merge(&read_output(output, statistic)?),
+                    // A background step also succeeds if it was killed before it wrote its outputs.
+                    None if step.state == StepState::Succeeded && step.exit_code.is_some_and(|code| code != 0) => {
+                        return None;
+                    }
+                    None => {}
+                }
             }
             return Some(all);
         }

@@ -14,6 +14,9 @@ use soak_plan::{
     plan::{AcceptedPlan, CheckPlan, MetricSource},
 };
 
+/// Resource of a `podUsage` monitor that counts the restarts since the creation of a pod.
+const RESTARTS: &str = "restarts";
+
 /// Returns the result of a check.
 pub(super) fn evaluate(
     plan: &Plan,
@@ -73,9 +76,9 @@ struct Evaluation<'a> {
 impl Evaluation<'_> {
     fn compare(&self, range: Range) -> CheckResult {
         let CheckPlan { name, metric, statistic, min_samples, .. } = self.check;
-        let CheckSamples { values, basis } = &self.samples;
+        let CheckSamples { values, problems, .. } = &self.samples;
         let counts_evaluations = self.monitor.is_some() && *statistic == Statistic::FailureRate;
-        let count = if counts_evaluations { basis.count() } else { values.count() };
+        let count = if counts_evaluations { problems.count() } else { values.count() };
         let measured = self.measure(range).filter(|_| count >= *min_samples);
         let (outcome, message) = match &measured {
             Some((measurement, subject)) => {
@@ -105,17 +108,20 @@ impl Evaluation<'_> {
 
     /// Returns the statistic, and the part of the message that names its pod or its baseline.
     fn measure(&self, range: Range) -> Option<(Measurement, String)> {
-        let (CheckSamples { values, basis }, confidence) = (&self.samples, self.confidence);
+        let (CheckSamples { values, divisors, problems }, confidence) = (&self.samples, self.confidence);
         let measurement = match self.check.statistic {
             Statistic::Min => Measurement::exact(values.min()?),
+            Statistic::Max if matches!(&self.check.metric.source, MetricSource::Usage { resource, .. } if resource == RESTARTS) => {
+                Measurement::exact(self.count_restarts()?)
+            }
             Statistic::Max => Measurement::exact(values.max()?),
             Statistic::Sum => Measurement::exact(values.sum()),
             Statistic::Mean => values.mean(confidence)?,
             Statistic::P50 | Statistic::P90 | Statistic::P95 | Statistic::P99 => {
                 values.quantile(self.check.statistic.quantile()?, confidence)?
             }
-            Statistic::Ratio => values.ratio(basis, confidence)?,
-            Statistic::FailureRate if self.monitor.is_some() => basis.share(confidence)?,
+            Statistic::Ratio => values.ratio(divisors, confidence)?,
+            Statistic::FailureRate if self.monitor.is_some() => problems.share(confidence)?,
             Statistic::FailureRate | Statistic::TransientFailureRate => values.share(confidence)?,
             Statistic::GrowthPerHour => match &self.check.metric.source {
                 MetricSource::Usage { resource, .. } => return self.measure_worst_pod(resource, range),
@@ -131,6 +137,13 @@ impl Evaluation<'_> {
             }
         };
         Some((measurement, String::new()))
+    }
+
+    /// Returns the highest number of restarts that a pod has had since its first sample.
+    fn count_restarts(&self) -> Option<f64> {
+        let (_, pods) = monitor::samples(self.monitor?, self.status, &self.context.observations.monitors);
+        let totals = pods.pods().iter().filter_map(|pod| pod.series.get(RESTARTS)?.total());
+        totals.map(|total| total.max - total.min).max_by(f64::total_cmp)
     }
 
     /// Returns the growth of the pod with the worst outcome. The mean of several pods would hide the leak of one.
@@ -162,20 +175,29 @@ impl Evaluation<'_> {
     /// Returns the end of a message if too many samples are missing for a success.
     fn describe_gaps(&self) -> Option<String> {
         let Some((monitor, (start, end))) = self.monitor.zip(self.state.period) else {
-            let unusable = Some(self.samples.basis.count()).filter(|count| *count > 0 && self.check.per.is_none())?;
-            return Some(format!("; in {unusable} of the cycles, the output was not a finite number or a histogram"));
+            let unusable = Some(self.samples.problems.count()).filter(|count| *count > 0)?;
+            return Some(format!(
+                "; in {unusable} of the cycles, the output was lost, or was not a finite number or a histogram"
+            ));
         };
         if matches!(self.check.metric.source, MetricSource::Usage { .. })
             && monitor::samples(monitor, self.status, &self.context.observations.monitors).1.pods().len() >= MAX_PODS
         {
             return Some(format!("; pods may be missing, because the monitor keeps the resources of only {MAX_PODS}"));
         }
-        let expected = u64::try_from((end - start).num_milliseconds()).ok()? / monitor::bucket_width(monitor).max(1);
-        let evaluations = self.samples.basis.count();
+        let expected = u64::try_from((end.max(self.context.now) - start).num_milliseconds()).ok()?
+            / monitor::bucket_width(monitor).max(1);
+        let evaluations = self.samples.problems.count();
         if evaluations < expected / 2 {
             return Some(format!("; only {evaluations} of {expected} evaluations of the monitor had a result"));
         }
-        (self.samples.values.count() == 0).then(|| "; the monitor found nothing to evaluate".into())
+        match self.samples.values.count() {
+            0 => Some("; the monitor found nothing to evaluate".into()),
+            count if count < expected / 2 && self.check.statistic != Statistic::FailureRate => {
+                Some(format!("; the monitor found only {count} samples in {evaluations} evaluations"))
+            }
+            _ => None,
+        }
     }
 
     fn explain_unknown(&self, count: u64) -> String {

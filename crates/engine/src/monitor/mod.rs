@@ -156,11 +156,11 @@ fn update_alerts(
     list.retain(|alert| alert.state != AlertState::Pending || alert.resolved_at.is_none());
     active.sort_by(|a, b| (a.2.since, a.0, &a.1).cmp(&(b.2.since, b.0, &b.1)));
     for (index, subject, it) in active {
-        if !make_room(&mut list) {
-            alerts.truncated = true;
-            break;
-        }
         let rule = &monitor.rules[index];
+        if !make_room(&mut list, rule.policy) {
+            alerts.truncated = true;
+            continue;
+        }
         let mut alert = Alert {
             monitor: monitor.name.clone(),
             alert: rule.name.clone(),
@@ -239,15 +239,28 @@ fn monitor_status<'a>(alerts: &'a mut Alerts, name: &str) -> &'a mut MonitorStat
     &mut alerts.monitors[at]
 }
 
-/// Returns whether the list has room for another alert. If it is full, removes the oldest resolved alert.
-fn make_room(list: &mut Vec<Alert>) -> bool {
+/// Returns whether the list has room for an alert with this policy. If it is full, removes the oldest of the least important alerts.
+fn make_room(list: &mut Vec<Alert>, policy: AlertPolicy) -> bool {
     if list.len() < MAX_ALERTS {
         return true;
     }
-    // Alerts that can fail a cycle are needed until the cycle has finished.
-    let is_resolved = |alert: &Alert| alert.state == AlertState::Resolved;
-    let recorded = list.iter().position(|alert| is_resolved(alert) && alert.policy == AlertPolicy::Record);
-    recorded.or_else(|| list.iter().position(is_resolved)).inspect(|at| drop(list.remove(*at))).is_some()
+    // Even resolved alerts can fail a cycle, so the policy counts first.
+    let importance = list.iter().map(|alert| (alert.policy, alert.state != AlertState::Resolved));
+    let least = importance.zip(0..).min().filter(|(importance, _)| *importance < (policy, true));
+    least.map(|(_, at)| list.remove(at)).is_some()
+}
+
+/// Describes a monitor that can fail a cycle, but that has failed itself for the second half of the run or longer.
+pub(super) fn describe_failed_monitor(plan: &Plan, status: &SoakRunStatus) -> Option<String> {
+    let (start, last) = (status.started_at?, status.recent_cycles.last()?);
+    let middle = start + (last.started_at + TimeDelta::milliseconds(last.duration_milliseconds) - start) / 2;
+    let can_fail = |monitor: &MonitorPlan| monitor.rules.iter().any(|rule| rule.policy != AlertPolicy::Record);
+    let Alert { monitor, cause, .. } = status.alerts.as_ref()?.items.iter().find(|alert| {
+        (alert.alert.as_str(), alert.state) == (reason::MONITOR_FAILED, AlertState::Firing)
+            && alert.since < middle
+            && plan.monitors.iter().any(|monitor| monitor.name == alert.monitor && can_fail(monitor))
+    })?;
+    Some(format!("monitor {monitor} could not be evaluated for most of the run: {cause}"))
 }
 
 fn alert_name(alert: &Alert) -> String {

@@ -191,6 +191,8 @@ fn monitor_samples_count_once_and_exclude_setup() {
     );
     expect(&monitored(http(), rate(), |_| Some(Vec::new())), RunPhase::Inconclusive, "found nothing");
     let latency = json!({"metric": "monitors.m", "statistic": "Max", "max": "100ms"});
+    let refused = |at| Some(if at < 12 { response(false) } else { Vec::new() });
+    expect(&monitored(http(), latency.clone(), refused), RunPhase::Inconclusive, "only 2 samples in 100");
     expect(&monitored(http(), latency, |at| Some(response(at < 10))), RunPhase::Succeeded, "is 20 ms (100 samples)");
 }
 
@@ -241,7 +243,7 @@ fn incomparable_baseline_is_rejected_with_reason() {
     let add = |change: &Value, ignore: &[&str]| {
         let criteria = merge(
             check(json!({"statistic": "Change", "max": "1%"})),
-            json!({"baseline": {"run": "a", "ignore": ignore}}),
+            json!({"baseline": {"lastRuns": 1, "ignore": ignore}}),
         );
         let now = serde_json::from_value(merge(before.clone(), change.clone())).unwrap();
         baseline::add(&parse(spec(1, criteria)).unwrap(), &now, &earlier, &mut BaselineData::default())
@@ -295,4 +297,30 @@ fn faults_explain_failures_and_need_their_effect() {
     let counts = &status.cycles;
     assert_eq!((counts.succeeded, counts.inconclusive, counts.failed, counts.failures_during_faults), (1, 1, 2, 1));
     assert!(status.recent_cycles[1].reason.starts_with("NoEffect: the fault kill"));
+}
+
+#[test]
+fn named_baseline_needs_metric() {
+    let criteria = merge(check(json!({"statistic": "Change", "max": "1%"})), json!({"baseline": {"run": "a"}}));
+    let (plan, earlier) = (parse(spec(1, criteria)).unwrap(), SummaryRecord::default());
+    let error = baseline::add(&plan, &earlier.environment, &earlier, &mut BaselineData::default()).unwrap_err();
+    assert!(error.ends_with("has not measured steps.call.outputs.x"), "{error}");
+}
+
+#[test]
+fn restarts_before_run_do_not_count() {
+    let restarts = || json!({"metric": "monitors.m.restarts", "statistic": "Max", "max": 0});
+    let pod = |count: u32| {
+        Some(vec![Subject { name: "a".into(), sample: None, value: json!({"uid": "a", "restarts": count}) }])
+    };
+    expect(&monitored(json!({"podUsage": {}}), restarts(), |_| pod(3)), RunPhase::Succeeded, "is 0 ");
+    expect(&monitored(json!({"podUsage": {}}), restarts(), |at| pod(3 + at / 60)), RunPhase::Failed, "is 1 ");
+}
+
+#[test]
+fn lost_output_of_killed_step_prevents_success() {
+    let world = World::new(spec(3, check(json!({"statistic": "Sum", "max": 0}))));
+    let killed = StepResult { exit_code: Some(137), ..StepResult::succeeded() };
+    let status = execute_with(world, |cycle, _| if cycle == 1 { returning(json!({"x": 0})) } else { killed.clone() });
+    expect(&status, RunPhase::Inconclusive, "in 2 of the cycles, the output was lost");
 }

@@ -28,20 +28,26 @@ fn injection_starts_in_its_cycles_after_initial_delay() {
     assert_eq!(world.now - start, TimeDelta::seconds(50));
 }
 
+/// Returns a run whose only injection has just started.
+fn start_injection() -> World {
+    let mut world = World::new(json!({
+        "cycles": 1, "phases": [{"name": "work", "steps": [{"name": "rest", "sleep": {"duration": "9s"}}]}],
+        "injections": [{"name": "fault", "phase": "work", "template": {}}],
+    }));
+    while world.started_steps.is_empty() {
+        let decision = world.next_decision();
+        world.perform_decision(decision, usize::MAX);
+    }
+    world
+}
+
 #[test]
 fn final_message_names_faults_that_were_never_injected() {
     for (active_seconds, expected) in [
         (None, "1 of 1 cycles succeeded; faults that were never injected: fault"),
         (Some(3.0), "1 of 1 cycles succeeded"),
     ] {
-        let mut world = World::new(json!({
-            "cycles": 1, "phases": [{"name": "work", "steps": [{"name": "rest", "sleep": {"duration": "9s"}}]}],
-            "injections": [{"name": "fault", "phase": "work", "template": {}}],
-        }));
-        while world.started_steps.is_empty() {
-            let decision = world.next_decision();
-            world.perform_decision(decision, usize::MAX);
-        }
+        let mut world = start_injection();
         let outputs = active_seconds.map(|seconds| ("activeSeconds".to_owned(), OutputValue::Number(seconds)));
         let result = StepResult { outputs: outputs.into_iter().collect(), ..StepResult::succeeded() };
         world.finish_step(world.started_steps[0].0.clone(), result);
@@ -51,14 +57,7 @@ fn final_message_names_faults_that_were_never_injected() {
 
 #[test]
 fn fault_that_is_not_reverted_counts_as_injected() {
-    let mut world = World::new(json!({
-        "cycles": 1, "phases": [{"name": "work", "steps": [{"name": "rest", "sleep": {"duration": "9s"}}]}],
-        "injections": [{"name": "fault", "phase": "work", "template": {}}],
-    }));
-    while world.started_steps.is_empty() {
-        let decision = world.next_decision();
-        world.perform_decision(decision, usize::MAX);
-    }
+    let mut world = start_injection();
     let injected_at = world.now;
     let reverting = soak_plan::StepObservation::Running { since: Some(injected_at), message: String::new() };
     world.step_observations.insert(world.started_steps[0].0.clone(), reverting);

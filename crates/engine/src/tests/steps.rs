@@ -641,3 +641,15 @@ fn step_without_effect_is_skipped_unless_it_failed() {
         assert_eq!(world.step("say").state, expected);
     }
 }
+
+#[test]
+fn request_does_not_time_out_while_operator_is_down() {
+    let mut world = World::new(spec_with_steps(json!([{"name": "get", "timeout": "5s", "http": {"url": "http://x"}}])));
+    while world.started_steps.is_empty() {
+        world.reconcile();
+    }
+    world.now += HOUR / 10;
+    world.crash();
+    world.restarted_at = Some(world.now);
+    assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded, "{}", world.status().message);
+}

@@ -73,3 +73,13 @@ fn suspended_time_does_not_count_towards_pending_timeout() {
     world.edit(json!({"suspend": false}));
     assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded, "{}", world.status().message);
 }
+
+#[test]
+fn checks_ignore_durations_with_suspension() {
+    let check = |name: &str, metric: &str| json!({"name": name, "metric": metric, "statistic": "Max", "max": "1m"});
+    let criteria = json!({"checks": [check("cycle", "cycle"), check("phase", "phases.work")]});
+    let mut world = World::new(json!({"cycles": 2, "criteria": criteria, "phases": phases(&[("work", &["a", "b"])])}));
+    suspend(&mut world);
+    world.edit(json!({"suspend": false}));
+    assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded, "{}", world.status().message);
+}

@@ -77,3 +77,14 @@ fn failed_verdict_names_latest_failure() {
     let expected = "2 of 3 cycles succeeded; all cycles must succeed; cycle 2: NonZeroExit: ";
     assert!(message.starts_with(expected), "{message}");
 }
+
+#[test]
+fn verdict_blames_system_only_if_it_caused_failure() {
+    let spec = json!({"cycles": 3, "failureRules": [{"when": "failure.exitCode == 1", "class": "Infrastructure"}]});
+    for (last, reason) in
+        [(SUCCEEDS, "InfrastructureError"), (Behavior::Fails(TimeDelta::seconds(2), 2), "CriteriaNotMet")]
+    {
+        let status = World::new(spec.clone()).behavior("say", &[SUCCEEDS, FAILS, last]).run_for(HOUR);
+        assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Failed, reason));
+    }
+}

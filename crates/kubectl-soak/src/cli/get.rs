@@ -434,6 +434,7 @@ mod tests {
             finished_at: outcome.map(|_| at(9, 20)),
             outcome,
             failure: None,
+            was_suspended: false,
             steps,
         };
         let step = |name: &str, state, pod: Option<&str>| StepStatus {

@@ -147,7 +147,8 @@ impl PodCache {
     }
 
     /// Records interruptions while the API server hangs, which a watch notices only after minutes, or denies all requests. Never returns.
-    pub async fn detect_interruptions(self) {
+    /// `on_version` gets the version of the server after each check.
+    pub async fn detect_interruptions(self, on_version: impl Fn(String)) {
         let client = self.watch.api.clone().into_client();
         let mut watch_backoff = Duration::ZERO;
         loop {
@@ -159,6 +160,9 @@ impl PodCache {
                 if is_denied { MAX_BACKOFF.min(watch_backoff + HEARTBEAT_INTERVAL) } else { Duration::ZERO };
             if is_denied || response.is_err() {
                 lock(&self.index).interrupted_at = Some(Instant::now() + watch_backoff);
+            }
+            if let Ok(Ok(version)) = response {
+                on_version(version.git_version);
             }
         }
     }
@@ -475,7 +479,7 @@ mod tests {
         let client = Client::new(tower::service_fn(hang), "n");
         let pods = PodCache::new_remote(&client, "n", Arc::new(|_| {}), Arc::new(|_, _| {}));
         assert_eq!(pods.interrupted_at(), None);
-        tokio::spawn(pods.clone().detect_interruptions());
+        tokio::spawn(pods.clone().detect_interruptions(drop));
         tokio::time::sleep(2 * RESPONSE_TIMEOUT).await;
         assert!(pods.interrupted_at().is_some());
     }
@@ -489,7 +493,7 @@ mod tests {
         let client = Client::new(tower::service_fn(deny), "n");
         let pods = PodCache::new_remote(&client, "n", Arc::new(|_| {}), Arc::new(|_, _| {}));
         let started = clock::now();
-        tokio::spawn(pods.clone().detect_interruptions());
+        tokio::spawn(pods.clone().detect_interruptions(drop));
         tokio::time::sleep(2 * MAX_BACKOFF).await;
         assert!(pods.interrupted_at() > Some(started + MAX_BACKOFF / 2));
     }

@@ -1,6 +1,12 @@
 //! Connects to object stores, and checks which stores and credentials a spec can use.
 
-use std::{collections::BTreeMap, fs, path::PathBuf, sync::{Arc, LazyLock}, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::PathBuf,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use futures::TryStreamExt;

@@ -298,7 +298,9 @@ fn wrap(expr: &mut IdedExpr, function: &str) {
 /// Returns the expression without a function that [`instrument`] added around it.
 pub(super) fn without_charge(expr: &IdedExpr) -> &IdedExpr {
     match &expr.expr {
-        Expr::Call(CallExpr { func_name, target: None, args }) if [CHARGE_TEXT, CHARGE_OPERAND].contains(&func_name.as_str()) => {
+        Expr::Call(CallExpr { func_name, target: None, args })
+            if [CHARGE_TEXT, CHARGE_OPERAND].contains(&func_name.as_str()) =>
+        {
             args.first().map_or(expr, without_charge)
         }
         _ => expr,
@@ -426,7 +428,8 @@ fn rewrite_call(expr: &mut IdedExpr, in_loop: bool) {
 fn charge_operands(call: &mut CallExpr) {
     let name = call.func_name.as_str();
     // An operand is dropped at once if the call evaluates nothing else, as in `a.?b.?c.hasValue()`.
-    let keeps_operands = call.args.iter().skip(usize::from(LOOKUPS.contains(&name))).any(|it| !matches!(it.expr, Expr::Literal(_)));
+    let keeps_operands =
+        call.args.iter().skip(usize::from(LOOKUPS.contains(&name))).any(|it| !matches!(it.expr, Expr::Literal(_)));
     for (index, operand) in call.target.as_deref_mut().into_iter().chain(&mut call.args).enumerate() {
         let is_key = if index == 0 { name == operators::IN } else { LOOKUPS.contains(&name) };
         if is_key || COPY_INTO_ERRORS.contains(&name) || keeps_operands && is_optional_lookup(operand) {

@@ -5,8 +5,11 @@ use std::{fmt::Write as _, sync::Arc};
 use serde_json::{Map, Value as Json};
 
 use super::{
-    ExprError, Expression, MAX_COST, MAX_OUTPUT_BYTES, blocking::run_blocking, meter, MAX_TOTAL_SOURCE_BYTES, MAX_VALUE_DEPTH, Reference, Scope, VariableNames,
+    ExprError, Expression, MAX_COST, MAX_OUTPUT_BYTES, MAX_TOTAL_SOURCE_BYTES, MAX_VALUE_DEPTH, Reference, Scope,
+    VariableNames,
+    blocking::run_blocking,
     error::{Quoted, SourceLocation},
+    meter,
     scan::{ScanEnd, scan},
 };
 use soak_api::limits::{MAX_TREE, tree_bytes};
@@ -188,7 +191,8 @@ fn is_fast(value: &Json, count: &mut usize) -> bool {
 fn is_fast_text(text: &str, count: &mut usize) -> bool {
     text.split("${").skip(1).all(|inside| {
         *count += 1;
-        *count <= MAX_FAST_EXPRESSIONS && matches!(scan(inside).end, ScanEnd::Brace(end) if !inside[..end].contains('('))
+        *count <= MAX_FAST_EXPRESSIONS
+            && matches!(scan(inside).end, ScanEnd::Brace(end) if !inside[..end].contains('('))
     })
 }
 

@@ -22,7 +22,7 @@ const MAX_SKETCHES: usize = 16;
 const MAX_NAME_BYTES: usize = 96;
 /// Maximum length of a cause in bytes.
 const MAX_CAUSE_BYTES: usize = 160;
-/// Maximum number of active conditions. Further ones are ignored.
+/// Maximum number of active conditions. Further ones are ignored, except for the first one of each rule.
 const MAX_ACTIVE_CONDITIONS: usize = 64;
 
 /// Object, pod, time series or response that a monitor evaluates.
@@ -88,7 +88,7 @@ pub fn evaluate(
 
 fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> SubjectEvaluation {
     let Subject { name, sample, value } = subject;
-    let name = text::cut(&name, MAX_NAME_BYTES);
+    let name = shorten_name(name);
     let usage = matches!(plan.source, Source::PodUsage(_)).then(|| usage::samples(&name, &value));
     let mut scope = scope.clone().with(plan.source.variable(), value);
     scope.set("value", sample.map_or(Value::Null, Value::from));
@@ -127,6 +127,16 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
         }
     }
     SubjectEvaluation { name, sample, usage, matched_rules, failed_rules, error }
+}
+
+/// Replaces the end of a long name with a digest, because time series often differ only in their last labels.
+fn shorten_name(name: String) -> String {
+    const DIGITS: usize = 8;
+    if name.len() <= MAX_NAME_BYTES {
+        return name;
+    }
+    let digest = soak_api::records::digest(&name);
+    text::cut(&name, MAX_NAME_BYTES - DIGITS) + &digest[digest.len() - DIGITS..]
 }
 
 /// Returns the sample of a subject, or `None` if the subject has no such value.
@@ -262,7 +272,7 @@ impl MonitorObservation {
         let error = subjects.iter().find_map(|subject| subject.error.as_deref());
         let mut changed = self.set_error(now, error) || is_new;
         let before = self.active_conditions.len();
-        let mut active_conditions = BTreeMap::new();
+        let mut active_conditions = BTreeMap::<(usize, String), _>::new();
         let mut failed_conditions = BTreeSet::new();
         let mut pods = Vec::new();
         for SubjectEvaluation { name, sample, usage, matched_rules, failed_rules, error: _ } in subjects {
@@ -280,7 +290,10 @@ impl MonitorObservation {
             for (rule, cause) in matched_rules {
                 let key = (rule, name.clone());
                 let before = self.active_conditions.get(&key);
-                if before.is_none() && active_conditions.len() >= MAX_ACTIVE_CONDITIONS {
+                if before.is_none()
+                    && active_conditions.len() >= MAX_ACTIVE_CONDITIONS
+                    && active_conditions.keys().any(|(it, _)| *it == rule)
+                {
                     continue;
                 }
                 let since = before.map_or(now, |before| before.since);

@@ -135,3 +135,27 @@ fn role_swap_resolves_only_alerts_of_previous_cluster() {
     let events = context.effects.iter().filter(|effect| matches!(effect, soak_plan::Effect::EmitEvent(_))).count();
     assert_eq!(events, 2, "one resolved alert and the swap");
 }
+
+#[test]
+fn alert_aborts_run_although_recorded_alerts_fill_list() {
+    let mut monitors = two_monitors();
+    monitors[1]["alerts"][0]["policy"] = "Abort".into();
+    let mut world = start(json!({"monitors": monitors}));
+    // Long names that differ only at the end are separate subjects.
+    let names: Vec<String> = (0..MAX_ALERTS).map(|number| format!("{number:0>200}")).collect();
+    world.evaluate_subjects(1, 0, &names.iter().map(|name| (name.as_str(), 11.0)).collect::<Vec<_>>());
+    assert_eq!(world.alerts().len(), MAX_ALERTS);
+    world.evaluate_subjects(2, 1, &[("a", 11.0)]);
+    assert_eq!(world.status().termination.unwrap().reason, "Aborted");
+}
+
+#[test]
+fn run_is_inconclusive_if_required_monitor_never_works() {
+    for (policy, phase) in [("Record", RunPhase::Succeeded), ("FailCycle", RunPhase::Inconclusive)] {
+        let mut monitors = two_monitors();
+        monitors[0]["alerts"][0]["policy"] = policy.into();
+        let mut world = start(json!({"cycles": 1, "cycleTimeout": "2h", "monitors": monitors}));
+        (1..5).for_each(|seconds| world.evaluate(seconds, None));
+        assert_eq!(world.run_for(HOUR * 2).phase, phase, "{}", world.status().message);
+    }
+}

@@ -352,7 +352,9 @@ mod tests {
         state.memory = CacheMemory::for_namespace("too-large");
         state.bytes = *crate::memory::BUDGET;
         assert_eq!(state.handle_event(Ok(Event::Apply(object("b", "2"))), &types), [run("one")]);
-        assert!(matches!(state.lookup("a"), Lookup::Failed { reason, transient: false, .. } if reason == "OutOfMemory"));
+        assert!(
+            matches!(state.lookup("a"), Lookup::Failed { reason, transient: false, .. } if reason == "OutOfMemory")
+        );
         assert!(state.behind_since().is_some(), "the watch never restarts");
         state.handle_event(Err(ApiFailure::definite(Class::Transient, "timeout")), &types);
         assert!(matches!(state.lookup("a"), Lookup::Failed { .. }), "dropped objects look deleted");
