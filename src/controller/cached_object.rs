@@ -15,7 +15,8 @@ use serde::{
 
 use super::{
     cached_content::{CachedObject, Content},
-    cached_run::{RawJson, Received},
+    cached_run::Received,
+    raw_json::RawJson,
 };
 use soak_api::limits;
 

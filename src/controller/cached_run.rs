@@ -12,9 +12,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference,
 use kube::Resource;
 use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer};
-use serde_json::{Value, value::RawValue};
+use serde_json::Value;
 
-use super::cached_content::{CachedObject, Content, MAX_SHORT_CONTENT};
+use super::{
+    cached_content::{CachedObject, Content, MAX_SHORT_CONTENT},
+    raw_json::RawJson,
+};
 use soak_api::{
     SoakRun, SoakSchedule, limits,
     names::{FINALIZER, reason},
@@ -84,23 +87,6 @@ pub(super) struct Received {
     pub(super) spec: RawJson,
     #[serde(default)]
     pub(super) status: RawJson,
-}
-
-/// JSON value as a string. Its nesting is not limited, because one deeply nested object must not interrupt the watch or the list of all
-/// objects.
-pub(super) struct RawJson(pub(super) Arc<str>);
-
-impl Default for RawJson {
-    fn default() -> Self {
-        Self("null".into())
-    }
-}
-
-impl<'de> Deserialize<'de> for RawJson {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let value = Box::<RawValue>::deserialize(deserializer)?;
-        Ok(Self(Box::<str>::from(value).into()))
-    }
 }
 
 /// Fields of a spec or a status that are read immediately. Fields with an unexpected type count as absent.

@@ -23,6 +23,7 @@ mod perform;
 mod plans;
 mod provenance;
 mod queue;
+mod raw_json;
 mod reconcile;
 mod records;
 mod redaction;

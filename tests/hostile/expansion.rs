@@ -4,8 +4,15 @@ use chrono::Utc;
 use serde_json::{Value, json};
 
 use crate::memory::bounded;
-use soak_api::{SoakRun, names, soaktemplate::SoakTemplateSpec};
-use soak_net::{cluster::kubeconfig, request::Networks};
+use soak_api::{
+    SoakRun,
+    names::{self, label},
+    soaktemplate::SoakTemplateSpec,
+};
+use soak_net::{
+    cluster::{kubeconfig, pod_summary::PodSummary},
+    request::Networks,
+};
 use soak_plan::{
     Observations, Plan, Validation,
     expr::{Condition, ExprError, Scope, Template, VariableNames, render_json},
@@ -190,4 +197,25 @@ fn expressions_of_manifest_share_one_budget() {
     for manifest in [json!(vec![slow; 100]), json!(slow.repeat(100))] {
         assert!(render_json(&manifest, &scope).unwrap_err().to_string().contains("all expressions of a manifest"));
     }
+}
+
+/// With the feature `raw_value`, which any dependency can enable, the string would be parsed without a limit for its memory.
+#[test]
+fn private_key_of_json_parser_has_no_effect() {
+    let document = json!({"$serde_json::private::RawValue": format!("[{}0]", r#"{"":0},"#.repeat(100_000))});
+    let parsed: Value = bounded("JSON in a string", || soak_api::limits::parse(document.to_string()).unwrap());
+    assert!(parsed == document);
+}
+
+#[test]
+fn summary_of_pod_ignores_managed_fields_and_unknown_conditions() {
+    let metadata = json!({
+        "name": "p", "namespace": "n", "uid": "p", "managedFields": [{"time": "9999-12-31T23:59:59Z"}],
+        "labels": {label::RUN_UID: "u"}, "annotations": {label::RUN: "r", label::CREATED_BY: "u"},
+    });
+    let pod = json!({"metadata": metadata, "status": {"conditions": vec![json!({}); 8_000]}}).to_string();
+    let mut summary = None;
+    let kept =
+        allocation_counter::measure(|| summary = PodSummary::from_pod(serde_json::from_str(&pod).unwrap(), true));
+    assert!(summary.is_some() && kept.bytes_current < 4_096, "{kept:?}");
 }

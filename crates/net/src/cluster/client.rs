@@ -49,6 +49,8 @@ pub const CALL_DEADLINE: Duration = Duration::from_secs(30);
 const MAX_RESPONSE: usize = 4 << 20;
 /// Maximum length of an event of a watch, in bytes.
 const MAX_EVENT: usize = 2 << 20;
+/// Number of copies of an event for which the buffers of a watch have room.
+const EVENT_COPIES: usize = 4;
 /// Maximum length of a resourceVersion or a continue token from another cluster, in bytes. Those of Kubernetes have less than 1 KiB. kube
 /// keeps the last ones of each watch.
 const MAX_VERSION: usize = 16 << 10;
@@ -371,7 +373,9 @@ struct EventBuffer {
     remote: bool,
     line: Vec<u8>,
     too_long: bool,
-    /// Memory of the line. A server could send the beginning of a long line in each of many watches.
+    /// Length of the longest line so far. The buffers of kube keep this size until the watch ends.
+    longest_line: usize,
+    /// Memory of the line and of these buffers. A server could send a long line in each of many watches.
     memory: CacheMemory,
 }
 
@@ -386,7 +390,8 @@ impl EventBuffer {
             } else {
                 self.line.extend_from_slice(part);
             }
-            self.memory.resize(self.line.len())?;
+            self.longest_line = self.longest_line.max(self.line.len());
+            self.memory.resize(EVENT_COPIES * self.longest_line)?;
             if !part.ends_with(b"\n") {
                 continue;
             }
@@ -411,7 +416,6 @@ impl EventBuffer {
                 complete.append(&mut self.line);
             }
         }
-        self.memory.resize(self.line.len())?;
         Ok(complete)
     }
 }
@@ -597,5 +601,17 @@ mod tests {
             assert_eq!(failure.ambiguous, !answer.starts_with("429"), "{answer}: {error}");
         }
         assert_eq!(server.await.unwrap(), answers.len());
+    }
+
+    #[test]
+    fn buffers_of_watches_stay_counted_after_long_event() {
+        let event = format!("{}\n", " ".repeat(1 << 20));
+        let open = |_| {
+            let memory = CacheMemory::for_namespace("long-events");
+            let mut events = EventBuffer { max_tree: MAX_TREE, memory, ..EventBuffer::default() };
+            events.push(event.as_bytes()).ok().map(|_| events)
+        };
+        let watches: Vec<_> = (0..64).map_while(open).collect();
+        assert!((1..32).contains(&watches.len()));
     }
 }

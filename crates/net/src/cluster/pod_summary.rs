@@ -144,10 +144,10 @@ pub struct PodSummary {
     /// Deadline in the spec.
     pub active_deadline_seconds: Option<i64>,
     /// Conditions that explain the failure of a step.
-    pub conditions: Vec<PodCondition>,
+    pub conditions: Box<[PodCondition]>,
     /// First container. Unset until the kubelet has reported its status.
     pub main_container: Option<ContainerSummary>,
-    pub init_containers: Vec<ContainerSummary>,
+    pub init_containers: Box<[ContainerSummary]>,
     /// Program of the first container.
     pub command: ContainerCommand,
     /// Whether the spec has the container that provides the artifacts.
@@ -162,6 +162,7 @@ pub struct PodSummary {
 #[resource(inherit = Pod)]
 #[serde(default)]
 pub struct WatchedPod {
+    #[serde(deserialize_with = "without_managed_fields")]
     pub metadata: ObjectMeta,
     pub spec: WatchedPodSpec,
     pub status: WatchedPodStatus,
@@ -193,6 +194,18 @@ struct MainContainer {
     command: Option<Vec<String>>,
     args: Option<Vec<String>>,
     working_dir: Option<String>,
+}
+
+/// Skips the managed fields. Tenants can write times into them that can't be parsed, which would interrupt the watch of all pods.
+fn without_managed_fields<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
+    #[derive(Deserialize)]
+    struct Metadata {
+        #[serde(default, rename = "managedFields")]
+        _ignored: IgnoredAny,
+        #[serde(flatten)]
+        rest: ObjectMeta,
+    }
+    Ok(Metadata::deserialize(deserializer)?.rest)
 }
 
 /// Reads only the first item of a list.

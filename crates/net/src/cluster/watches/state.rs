@@ -86,12 +86,14 @@ impl WatchState {
             self.object_leases.entry(name.to_owned()).or_default().insert(self.last_lease_id, run);
         } else {
             self.list_leases.insert(self.last_lease_id);
-            self.objects
-                .values_mut()
-                .chain(self.listing.iter_mut().flat_map(HashMap::values_mut))
-                .for_each(CachedObject::parse);
-            self.bytes = self.listing.as_ref().unwrap_or(&self.objects).values().map(CachedObject::bytes).sum();
-            self.check_size();
+            if self.list_leases.len() == 1 {
+                // Objects that would not fit are dropped before they are parsed.
+                self.count_bytes(CachedObject::parsed_bytes);
+                self.check_size();
+                let listed = self.listing.iter_mut().flat_map(HashMap::values_mut);
+                self.objects.values_mut().chain(listed).for_each(CachedObject::parse);
+                self.count_bytes(CachedObject::bytes);
+            }
         }
         self.last_lease_id
     }
@@ -240,8 +242,8 @@ impl WatchState {
         }
         match event {
             Event::Init => {
-                (self.replaced_bytes, self.bytes, self.dropped_at) = (self.bytes, 0, None);
-                self.listing = Some(HashMap::new());
+                (self.listing, self.dropped_at) = (Some(HashMap::new()), None);
+                self.count_bytes(CachedObject::bytes);
                 self.assumed.start_list(!self.synced);
                 Vec::new()
             }
@@ -281,6 +283,12 @@ impl WatchState {
                 self.waiting_runs(&name)
             }
         }
+    }
+
+    fn count_bytes(&mut self, size: fn(&CachedObject) -> usize) {
+        let known = self.objects.values().map(size).sum();
+        (self.bytes, self.replaced_bytes) =
+            self.listing.as_ref().map_or((known, 0), |list| (list.values().map(size).sum(), known));
     }
 
     /// Drops all objects if they take too much memory. In this case, returns the runs to wake.
@@ -577,5 +585,25 @@ mod tests {
         state.handle_event(Ok(Event::Init), &types());
         state.handle_event(Ok(Event::InitDone), &types());
         assert!(matches!(state.lookup("a"), Lookup::Absent));
+    }
+
+    #[test]
+    fn objects_stay_counted_if_list_starts_twice() {
+        let mut state = synced(&[object("a", "1")]);
+        let bytes = state.bytes;
+        for _ in 0..2 {
+            state.handle_event(Ok(Event::Init), &types());
+            assert_eq!(state.replaced_bytes, bytes);
+        }
+    }
+
+    #[test]
+    fn monitor_does_not_parse_objects_that_exceed_memory() {
+        let mut state = WatchState::new(CacheMemory::for_namespace("parsed"));
+        // Parsing this text would panic.
+        let text = "{".repeat(1 << 20).into();
+        state.objects.insert("a".into(), CachedObject::Json { text, version: None });
+        state.add_lease(None, "");
+        assert!(state.objects().is_err());
     }
 }
