@@ -143,7 +143,7 @@ impl Evaluation<'_> {
     fn count_restarts(&self) -> Option<f64> {
         let (_, pods) = monitor::samples(self.monitor?, self.status, &self.context.observations.monitors);
         let totals = pods.pods().iter().filter_map(|pod| pod.series.get(RESTARTS)?.total());
-        totals.map(|total| total.max - total.min).max_by(f64::total_cmp)
+        totals.map(|total| f64::from(total.max - total.min)).max_by(f64::total_cmp)
     }
 
     /// Returns the growth of the pod with the worst outcome. The mean of several pods would hide the leak of one.
