@@ -467,7 +467,8 @@ fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResu
         (step.transient, step.class) = (None, None);
     }
     let stopping = step.state == StepState::Stopping;
-    if stopping && input.cause.is_some() && failure.is_some() {
+    // Users must learn of a remaining fault, even if another failure came first.
+    if stopping && input.cause.is_some() && failure.as_ref().is_some_and(|it| it.reason != reason::LEFT_BEHIND) {
         return finish_stopped(input, step, context);
     }
     let failure =

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::{
     faults_node::fixture::{Fixture, SERVE_SCRIPT, address},
-    support::{Operator, wait_for},
+    support::{Operator, kubeconfig, wait_for},
 };
 use soak_api::{
     condition,
@@ -29,6 +29,13 @@ fn processes(uid: &str) -> Vec<u32> {
     let belongs_to_pod =
         |pid: &u32| fs::read_to_string(format!("/proc/{pid}/cgroup")).is_ok_and(|text| text.contains(uid));
     names.filter(belongs_to_pod).collect()
+}
+
+/// Runs a script in the container of a pod.
+fn exec(fixture: &Fixture, pod: &str, script: &str) {
+    let mut kubectl = Command::new(std::env::var("SOAK_TEST_KUBECTL").unwrap());
+    kubectl.env("KUBECONFIG", kubeconfig()).args(["exec", "-n", &fixture.team.name, pod, "--", "sh", "-c", script]);
+    assert!(kubectl.status().unwrap().success());
 }
 
 fn command_line(pid: u32) -> String {
@@ -57,6 +64,8 @@ async fn paused_container_resumes_after_revert() {
     fixture.wait_until_injected("pause").await;
     let (paused_at, twin) = (fixture.count("paused").await, fixture.count("twin").await);
     fixture.wait_for_count_above("twin", twin + 15).await;
+    // A new process, such as a probe, must not end the fault.
+    exec(&fixture, "paused", "sleep 10");
     assert_eq!(fixture.count("paused").await, paused_at);
     fixture.abort("pause").await;
     assert_eq!(fixture.wait_until_recovered("pause").await, [EntryState::Reverted]);
@@ -143,6 +152,24 @@ async fn dns_lookups_fail_until_fault_is_reverted() {
     let script = "while true; do if timeout 2 nslookup kubernetes.default.svc.cluster.local >/dev/null 2>&1; then echo yes; else echo no; fi; sleep 0.2; done";
     fixture.create_script_pod("client", script).await;
     check_client_is_cut_off(&fixture, "dns", json!({"target": target("client"), "dns": {}, "duration": "10m"})).await;
+    fixture.delete().await;
+}
+
+#[tokio::test]
+async fn dns_fault_survives_restart_of_container() {
+    let fixture = Fixture::create().await;
+    // Only the first process ends, so the count belongs to a container that started during the fault.
+    let script = format!(
+        "[ -e /dev/shm/ran ] || {{ until [ -e /dev/shm/ran ]; do sleep 0.2; done; sleep 1; exit 1; }}; {COUNT_SCRIPT}"
+    );
+    fixture.create_script_pod("client", &script).await;
+    fixture.inject("dns", json!({"target": target("client"), "dns": {}, "duration": "10m"})).await;
+    fixture.wait_until_injected("dns").await;
+    exec(&fixture, "client", "touch /dev/shm/ran");
+    fixture.wait_for_count_above("client", 100).await;
+    assert_eq!(fixture.injections().get("dns").await.unwrap().status.unwrap().phase, InjectionPhase::Injected);
+    fixture.abort("dns").await;
+    assert_eq!(fixture.wait_until_recovered("dns").await, [EntryState::Reverted]);
     fixture.delete().await;
 }
 

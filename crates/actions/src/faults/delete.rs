@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{
     FaultContext, FaultKind, InjectionError, TOO_SLOW, injected, injection_failure, not_started, object_client,
-    object_ref,
+    object_ref, read_failure,
 };
 use soak_api::{
     failureinjection::{JournalEntry, RevertAction},
@@ -99,7 +99,7 @@ pub(super) async fn delete_target(
 ) -> EntryObservation {
     let target = match ctx.resolve(&entry.target).await {
         Ok(target) => target,
-        Err(failure) => return injection_failure(&failure),
+        Err(failure) => return read_failure(failure),
     };
     let expected_uid = &entry.target.uid;
     match target.get().await {
@@ -109,7 +109,7 @@ pub(super) async fn delete_target(
             }
         }
         Ok(_) => return injected("the object no longer exists"),
-        Err(failure) => return injection_failure(&failure),
+        Err(failure) => return read_failure(failure),
     }
     if ctx.is_stale() {
         return EntryObservation::Retrying { message: TOO_SLOW.into() };

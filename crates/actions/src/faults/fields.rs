@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{
     FaultContext, InjectionError, InjectionLimits, TOO_SLOW, injected, injection_failure, object_client, object_ref,
-    revert_failure,
+    read_failure, revert_failure,
 };
 use soak_api::{
     failureinjection::{EntryState, FieldChange, JournalEntry, RevertAction},
@@ -147,7 +147,7 @@ pub(super) async fn inject(
         let (target, object) = match look_up_target(ctx, entry).await {
             Ok(TargetLookup::Object(target, object)) => (target, object),
             Ok(TargetLookup::Missing(message)) => return not_injected(reason::TARGET_MODIFIED, message),
-            Err(failure) => return injection_failure(&failure),
+            Err(failure) => return read_failure(failure),
         };
         if !revert_operations(fields, &object).is_empty() {
             return injected(String::new());
@@ -432,5 +432,12 @@ mod tests {
         };
         let seen = perform(true, Duration::ZERO, EntryState::Injected, "other", respond).await;
         assert!(matches!(seen, EntryObservation::TargetDeleted { .. }), "{seen:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn denied_read_does_not_prove_that_fault_is_absent() {
+        let denied = |_: &Request<Body>| Some(json!({"kind": "Status", "status": "Failure", "code": 403}));
+        let seen = perform(false, Duration::ZERO, EntryState::Planned, "n", denied).await;
+        assert!(matches!(seen, EntryObservation::Retrying { .. }), "{seen:?}");
     }
 }

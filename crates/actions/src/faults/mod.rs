@@ -215,6 +215,13 @@ fn check_revertible(journal: &[JournalEntry]) -> Result<(), InjectionError> {
             || field.path.ends_with(&LAST_APPLIED.replace('/', "~1"))
             || field.before.as_ref().is_some_and(|before| before.get(LAST_APPLIED).is_some())
     };
+    let has_content = ["CustomResourceDefinition", "Namespace", "PersistentVolume", "PersistentVolumeClaim"];
+    let mut restored = journal.iter().filter(|entry| matches!(entry.revert, RevertAction::Restore { .. }));
+    if let Some(entry) = restored.find(|entry| has_content.contains(&entry.target.kind.as_str())) {
+        let message =
+            format!("the content of {} can't be restored; to delete it anyway, unset restore", entry.target.title());
+        return Err(InjectionError::permanent(reason::IRREVERSIBLE, message));
+    }
     for JournalEntry { target, revert: revert_action, .. } in
         journal.iter().filter(|entry| entry.target.api_version == "v1")
     {
@@ -321,6 +328,11 @@ pub(crate) fn injection_failure(failure: &ApiFailure) -> EntryObservation {
     } else {
         EntryObservation::NotInjected { reason: failure.class.reason().into(), message: failure.message.clone() }
     }
+}
+
+/// Returns the observation for a target that can't be read. It is never final, because an earlier attempt may have injected the fault.
+fn read_failure(failure: ApiFailure) -> EntryObservation {
+    EntryObservation::Retrying { message: failure.message }
 }
 
 /// Returns the observation for a failed request to revert. It is retried, unless the target is deleted with its namespace.
@@ -514,6 +526,7 @@ mod tests {
         let last_applied = "/metadata/annotations/kubectl.kubernetes.io~1last-applied-configuration";
         for (kind, revert_action, accepted) in [
             ("Secret", restore.clone(), false),
+            ("PersistentVolumeClaim", restore.clone(), false),
             ("Secret", patch("/data/password"), false),
             ("Secret", patch(last_applied), false),
             ("Secret", all_annotations, false),

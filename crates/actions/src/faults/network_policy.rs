@@ -46,7 +46,10 @@ pub(super) async fn entries(
     targets: &[DynamicObject],
     peers: &[DynamicObject],
 ) -> Result<Vec<JournalEntry>, InjectionError> {
-    let unverified = unverified_reason(ctx).await?;
+    let mut unverified = unverified_reason(ctx).await?;
+    if !fault.addresses.is_empty() {
+        unverified = "effect not verified: a NetworkPolicy blocks only addresses outside of the cluster; for pods, use peerSelector".into();
+    }
     let mut entries = Vec::new();
     for (index, pod) in targets.iter().enumerate() {
         let target = object_client(ctx, pod).await?;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{
     FaultContext, FaultKind, InjectionError, InjectionLimits, TOO_SLOW, delete, fields, injected, injection_failure,
-    parse_selector,
+    parse_selector, read_failure,
 };
 use soak_api::{
     failureinjection::{JournalEntry, ObjectRef, RevertAction},
@@ -76,7 +76,7 @@ impl FaultKind for NodeFault {
     async fn inject_once(&self, ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
         let target = match ctx.resolve(&entry.target).await {
             Ok(target) => target,
-            Err(failure) => return injection_failure(&failure),
+            Err(failure) => return read_failure(failure),
         };
         match target.get().await {
             Ok(Some(pod)) if uid(&pod) == entry.target.uid => {
@@ -85,7 +85,7 @@ impl FaultKind for NodeFault {
                 }
             }
             Ok(_) => return injected("the pod no longer exists"),
-            Err(failure) => return injection_failure(&failure),
+            Err(failure) => return read_failure(failure),
         }
         if ctx.is_stale() {
             return EntryObservation::Retrying { message: TOO_SLOW.into() };

@@ -3,7 +3,9 @@
 use kube::{Resource, api::DynamicObject};
 use serde_json::{Value, json};
 
-use super::{FaultContext, FaultKind, InjectionError, TOO_SLOW, injected, injection_failure, revert_failure};
+use super::{
+    FaultContext, FaultKind, InjectionError, TOO_SLOW, injected, injection_failure, read_failure, revert_failure,
+};
 use soak_api::{
     failureinjection::{FaultObject, JournalEntry, ObjectRef, RevertAction},
     fault::ResourceFault,
@@ -87,7 +89,7 @@ pub(super) fn is_owned(ctx: &FaultContext<'_>, object: &DynamicObject) -> bool {
 pub(super) async fn inject(ctx: &FaultContext<'_>, fault_object: &FaultObject) -> EntryObservation {
     let target = match ctx.resolve(&fault_object.object).await {
         Ok(target) => target,
-        Err(failure) => return injection_failure(&failure),
+        Err(failure) => return read_failure(failure),
     };
     let object = match target.get().await {
         Ok(Some(object)) if is_owned(ctx, &object) => object,
@@ -105,7 +107,7 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
             }
             Err(failure) => return injection_failure(&failure),
         },
-        Err(failure) => return injection_failure(&failure),
+        Err(failure) => return read_failure(failure),
     };
     let (success_condition, failure_condition) =
         ctx.plan.map_or((None, None), |plan| (plan.success_condition.as_ref(), plan.failure_condition.as_ref()));

@@ -121,6 +121,9 @@ impl Candidates {
                 // An error means that the object lacks a field of the filter, so it doesn't match.
                 filter.evaluate(&scope).unwrap_or(false)
             });
+        } else if plan.kind == "Pod" && plan.name.is_none() {
+            // A fault on a finished or evicted pod would test nothing.
+            objects.retain(|pod| !matches!(pod.data["status"]["phase"].as_str(), Some("Succeeded" | "Failed")));
         }
         if let Some(probe_plan) = &plan.probe
             && !objects.is_empty()

@@ -131,15 +131,18 @@ impl NodeTask<'_> {
     pub(super) fn is_active(&self) -> io::Result<bool> {
         match self.action {
             HelperAction::Pause => {
-                Ok(matches!(signals::count_stopped_and_running(self.proc, self.container())?, (1.., 0)))
+                // Probes and `kubectl exec` start processes that run during the fault.
+                Ok(matches!(signals::count_stopped_and_running(self.proc, self.container())?, (1.., _)))
             }
             HelperAction::Signal { .. } => Ok(false),
             HelperAction::Cut { .. } | HelperAction::Dns { .. } => {
                 let Some(network) = open_pod_network(self.proc, self.pod)? else { return Ok(false) };
-                let Some(routes_to_create) = self.planned_routes()? else { return Ok(false) };
+                // The routes belong to the pod, so they remain after a restart of the container.
+                let planned = self.planned_routes()?;
                 let table = partition::table_id(self.key);
                 run_in_network(network, async move || {
-                    Ok(partition::read_state(table).await?.contains_all(&routes_to_create))
+                    let state = partition::read_state(table).await?;
+                    Ok(planned.map_or(!state.is_empty(), |routes| state.contains_all(&routes)))
                 })
             }
         }

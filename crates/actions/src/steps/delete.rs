@@ -27,7 +27,7 @@ const FIRST_REQUEST_WINDOW: TimeDelta = TimeDelta::seconds(10);
 /// not delete its replacement.
 fn is_replacement(ctx: &StepContext<'_>, object: &DynamicObject) -> bool {
     let created = object.metadata.creation_timestamp.as_ref().and_then(convert_time);
-    clock::now() - ctx.started_at > FIRST_REQUEST_WINDOW && created.is_some_and(|created| created > ctx.started_at)
+    created.is_some_and(|created| created > ctx.started_at)
 }
 
 fn watch_deletion(lease: Option<Lease>, object: &DynamicObject) -> StartedStep {
@@ -44,8 +44,9 @@ impl StepKind for DeleteStep {
             Ok(target) => target,
             Err(error) => return error.into_started_step().await,
         };
+        let is_first_request = clock::now() - ctx.started_at <= FIRST_REQUEST_WINDOW;
         let object = match target.get().await {
-            Ok(Some(object)) if !is_replacement(ctx, &object) => object,
+            Ok(Some(object)) if is_first_request || !is_replacement(ctx, &object) => object,
             Ok(None) if !self.ignore_not_found => {
                 return StartedStep::finished(StepResult::failed(
                     reason::NOT_FOUND,
@@ -159,5 +160,12 @@ mod tests {
         assert_eq!(resume_delete_step(Some(object.clone())).await, StepObservation::Absent, "not deleted yet");
         object["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
         assert!(matches!(resume_delete_step(Some(object)).await, StepObservation::Running { .. }));
+    }
+
+    #[tokio::test]
+    async fn replacement_is_not_deleted_after_quick_restart() {
+        let metadata = json!({"name": "twice", "uid": "b", "creationTimestamp": clock::now() + TimeDelta::hours(1)});
+        let resumed = resume_delete_step(Some(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})));
+        assert_eq!(resumed.await, StepObservation::Finished(StepResult::succeeded()));
     }
 }

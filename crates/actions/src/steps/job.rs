@@ -10,7 +10,9 @@ use super::{
     create,
     dry_run::{self, DryRunError},
     manifest::{as_object, coerce_all_to_strings},
-    object::{ObjectClient, ObjectError, PatchKind, WatchedObject, WriteMode, watched_object, with_readiness},
+    object::{
+        ObjectClient, ObjectError, PatchKind, WatchedObject, WriteMode, not_ready, watched_object, with_readiness,
+    },
     permissions::ObjectAccess,
     pod::{environment_variables, round_up_seconds},
     pod_manifest::{add_env, check_containers},
@@ -134,7 +136,7 @@ impl StepKind for JobStep {
                 }
                 with_readiness(ctx, job, observation)
             }
-            WatchedObject::Unavailable(observation) => observation,
+            WatchedObject::Unavailable(observation) => not_ready(observation),
         }
     }
 

@@ -116,6 +116,14 @@ pub(super) fn watched_object(lease: &Lease) -> WatchedObject {
     }
 }
 
+/// Returns the observation of a step whose object can't be read. It must not make a background step ready.
+pub(super) fn not_ready(observation: StepObservation) -> StepObservation {
+    match observation {
+        StepObservation::Running { since, message } => StepObservation::NotReady { since, message },
+        other => other,
+    }
+}
+
 /// Returns the observation of a running background step whose next step may have to wait for `readyCondition`.
 pub(super) fn with_readiness(
     ctx: &StepContext<'_>,

@@ -12,12 +12,12 @@ use super::{
     context::{StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
     create::{self, ObjectOwner, object_owner},
     dry_run::{self, DryRunError},
-    object::{ObjectClient, ObjectError, WatchedObject, evaluate_conditions, watched_object},
+    object::{ObjectClient, ObjectError, WatchedObject, evaluate_conditions, not_ready, watched_object},
     permissions::{self, ObjectAccess},
 };
 use soak_api::{
     names::{label, reason},
-    step::{ResourceRef, ResourceStep},
+    step::{DeleteAfter, ResourceRef, ResourceStep},
 };
 use soak_net::cluster::{
     access::Permission,
@@ -34,6 +34,7 @@ pub(super) async fn manifest(ctx: &StepContext<'_>, step: &ResourceStep) -> Resu
     let (target, mut manifest) = prepare(ctx, &step.manifest, Some(ctx.attempt_name())).await?;
     add_metadata(&mut manifest, ctx.labels(), ctx.annotations());
     if let Some(owner) = ctx.owner_reference()
+        && step.delete_after != DeleteAfter::Never
         && target.kind.namespaced
         && target.namespace == ctx.run.namespace
     {
@@ -85,7 +86,7 @@ pub(super) fn attempt_object(ctx: &StepContext<'_>, handle: &StepHandle) -> Resu
             handle.mark_existing();
             Ok(object)
         }
-        WatchedObject::Unavailable(observation) => Err(observation),
+        WatchedObject::Unavailable(observation) => Err(not_ready(observation)),
     }
 }
 
@@ -199,5 +200,24 @@ impl StepKind for ResourceStep {
     async fn dry_run(&self, ctx: &StepContext<'_>) -> Result<(), DryRunError> {
         let (target, manifest) = manifest(ctx, self).await?;
         dry_run::create(&target, &manifest).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::test_context::with_step, *};
+
+    #[tokio::test]
+    async fn object_that_is_never_deleted_has_no_owner() {
+        let kinds = json!({"kind": "APIResourceList", "groupVersion": "v1", "resources": [
+            {"name": "configmaps", "singularName": "", "kind": "ConfigMap", "namespaced": true, "verbs": []}]});
+        for (delete_after, has_owner) in [("Run", true), ("Never", false)] {
+            let step = json!({"manifest": {"apiVersion": "v1", "kind": "ConfigMap"}, "successCondition": "true", "deleteAfter": delete_after});
+            let (kinds, parsed) = (kinds.clone(), serde_json::from_value(step.clone()).unwrap());
+            let serve = move |_: &str, path: &str| (path == "/api/v1").then(|| kinds.clone());
+            let created =
+                with_step(json!({"resource": step}), serve, async |ctx| manifest(ctx, &parsed).await.ok()).await;
+            assert_eq!(created.unwrap().1["metadata"]["ownerReferences"].is_array(), has_owner);
+        }
     }
 }

@@ -157,10 +157,19 @@ impl InjectionMachine<'_> {
     pub(super) fn describe_unknown_recovery_time(&self) -> String {
         let cause = match &self.observations.overlapping_injection {
             Some(other) => format!("{other} affected the same target"),
-            None if self.has_missed_recovery() => "the operator was down or could not reach the API server".into(),
+            None if self.has_missed_recovery() || self.has_missed_start_or_end() => {
+                "the operator was down or could not reach the API server".into()
+            }
             None => return String::new(),
         };
         format!("; the time to recover is unknown, because {cause}")
+    }
+
+    /// Returns whether an interruption of the operator has delayed the confirmation of the fault or its revert.
+    fn has_missed_start_or_end(&self) -> bool {
+        let (status, Some(interrupted_at)) = (&self.status, self.observations.interrupted_at) else { return false };
+        let periods = [status.journaled_at.zip(status.injected_at), status.deadline.zip(status.reverted_at)];
+        periods.into_iter().flatten().any(|(due, done)| due + MAX_CHECK_GAP < interrupted_at && interrupted_at <= done)
     }
 
     /// Returns whether the system has recovered while the operator could not check it.

@@ -79,3 +79,16 @@ fn injection_probability_is_reproducible_with_seed() {
     assert_eq!(opened(7, 0.25), opened(7, 0.25));
     assert_ne!(opened(7, 0.25), opened(8, 0.25));
 }
+
+#[test]
+fn stopped_injection_reports_remaining_fault() {
+    let mut world = start_injection();
+    let key = world.started_steps[0].0.clone();
+    let active = soak_plan::StepObservation::Running { since: Some(world.now), message: String::new() };
+    world.step_observations.insert(key.clone(), active);
+    world.edit(json!({"abort": true}));
+    world.settle();
+    world.finish_step(key, StepResult::failed(reason::LEFT_BEHIND, "immutable"));
+    let section = world.next_decision().status.current_section.unwrap();
+    assert!(section.phases[0].steps.iter().any(|step| step.reason == reason::LEFT_BEHIND), "{section:#?}");
+}

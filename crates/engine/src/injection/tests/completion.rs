@@ -368,3 +368,14 @@ fn removed_finalizer_is_added_again() {
     world.settle();
     assert!(world.has_finalizer && world.value == "bad");
 }
+
+#[test]
+fn revert_that_downtime_of_operator_delays_is_not_measured() {
+    let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
+    world.settle_after(TimeDelta::minutes(10));
+    let recovery = RecoveryState::Healthy { at: world.now, unhealthy_at: None };
+    let observations =
+        InjectionObservations { recovery, interrupted_at: Some(world.now), ..InjectionObservations::default() };
+    let status = world.decide(&observations).status;
+    assert_eq!((status.phase, status.time_to_recover_seconds), (InjectionPhase::Recovered, None));
+}
