@@ -359,7 +359,7 @@ fn run_with_low_priority(work: &mut (dyn FnMut() + Send)) {
     let Some(runtime) = runtime else { return work() };
     tokio::task::block_in_place(|| {
         let namespace = NAMESPACE.try_with(Clone::clone).unwrap_or_default();
-        let _blocked = fair::release_thread();
+        fair::release_thread();
         let _processor = runtime.block_on(LOW_PRIORITY_PERMITS.acquire(&namespace));
         let work = || {
             // If the priority can't be lowered, the operation runs with the normal priority.

@@ -107,15 +107,10 @@ pub(crate) fn is_on_own_thread() -> bool {
     is_own
 }
 
-/// Releases the thread permit of the current task, so that other tasks of the namespace can run while the task blocks its thread. The task
-/// must hold the returned permit until it no longer blocks. Returns `None` if the namespace blocks too many threads. In this case, its
-/// other tasks have to wait.
-pub fn release_thread() -> Option<FairPermit> {
-    let permit = BLOCKED_THREADS.try_acquire(&NAMESPACE.try_with(Clone::clone).unwrap_or_default());
-    if permit.is_some() {
-        TURN.take();
-    }
-    permit
+/// Counts the thread of the current task as blocked until the task yields, so that other tasks of the namespace can run. If the namespace
+/// blocks too many threads, nothing changes, and its other tasks have to wait.
+pub fn release_thread() {
+    TURN.set(TURN.take().map(|turn| BLOCKED_THREADS.try_acquire(turn.namespace()).unwrap_or(turn)));
 }
 
 /// Semaphore that shares its permits between namespaces by the rule of [`may_take`]. Clones share the permits.
@@ -270,7 +265,8 @@ mod tests {
                 let (response, started) = (response.clone(), started.clone());
                 tokio::spawn(run_for_namespace("blocking".into(), async move {
                     block_in_place(|| {
-                        let _permit = release_thread();
+                        release_thread();
+                        assert!(is_on_own_thread(), "the thread is no longer counted");
                         started.send(()).unwrap();
                         response.lock().recv()
                     })

@@ -66,7 +66,7 @@ pub(super) fn is_in_scope(proc: &Path, pid: u32, scope: ProcessScope<'_>) -> boo
 
 /// Returns the state of a process (`R`, `S`, `T`, …), or `None` if it has exited.
 pub(super) fn process_state(proc: &Path, pid: u32) -> Option<char> {
-    let text = fs::read_to_string(proc.join(pid.to_string()).join("stat")).ok()?;
+    let text = soak_api::limits::text(fs::read(proc.join(pid.to_string()).join("stat")).ok()?);
     // The process name before the state is in parentheses and can contain any character.
     text.rsplit_once(')')?.1.trim_start().chars().next()
 }

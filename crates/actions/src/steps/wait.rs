@@ -44,8 +44,8 @@ impl StepKind for WaitStep {
             return StartedStep::without_handle(running(failure.message));
         }
         let handle = StepHandle { lease: Some(lease), ..StepHandle::default() };
-        let observation = self.observe(ctx, &handle, clock::now());
-        StartedStep::with_handle(observation, handle)
+        // The reconcile evaluates the conditions of its steps one by one. Here, each step would have a copy of the object.
+        StartedStep::with_handle(StepObservation::Unknown, handle)
     }
 
     async fn resume(&self, ctx: &StepContext<'_>) -> StartedStep {
@@ -68,5 +68,41 @@ impl StepKind for WaitStep {
 
     fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
         access.permissions(&["list", "watch"])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::{super::test_context::with_step, *};
+    use crate::steps::{begin, observe};
+
+    #[tokio::test]
+    async fn start_does_not_copy_watched_object() {
+        let mut responses = std::collections::HashMap::new();
+        responses.insert(
+            "/api/v1",
+            json!({"groupVersion": "v1", "resources": [
+            {"name": "configmaps", "singularName": "", "kind": "ConfigMap", "namespaced": true, "verbs": ["watch"]}]}),
+        );
+        responses.insert("/api/v1/namespaces/n/configmaps", json!({"metadata": {"resourceVersion": "1"}, "items": []}));
+        let responses = std::sync::Mutex::new(responses);
+        let step = json!({"wait": {"objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}, "successCondition": "true"}});
+        with_step(
+            step,
+            move |_, path| responses.lock().unwrap().remove(path),
+            async |ctx| {
+                let first = begin(ctx).await.handle.unwrap();
+                let synced = async {
+                    while !matches!(observe(ctx, &first, clock::now()), StepObservation::Finished(_)) {
+                        tokio::task::yield_now().await;
+                    }
+                };
+                tokio::time::timeout(std::time::Duration::from_mins(1), synced).await.unwrap();
+                assert_eq!(begin(ctx).await.observation, StepObservation::Unknown);
+            },
+        )
+        .await;
     }
 }

@@ -49,7 +49,8 @@ pub(super) fn scan(text: &str) -> Scan {
                 open.pop();
             }
             b'}' => {
-                if !open.iter().any(|(opening, _)| *opening == b'{') {
+                // A search from the end reads only the brackets that are removed next, so the scan takes linear time.
+                if !open.iter().rev().any(|(opening, _)| *opening == b'{') {
                     return Scan { end: ScanEnd::Brace(at), depth, chain };
                 }
                 // The parser reports brackets that are still open inside the braces.

@@ -1,5 +1,8 @@
 //! Patterns that select files.
 
+/// Maximum length of a pattern in bytes, after its expressions are replaced.
+const MAX_LENGTH: usize = 4_096;
+
 /// Path pattern: `*` and `?` match characters within one directory, `**` matches any number of directories.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Glob(Vec<String>);
@@ -8,6 +11,9 @@ impl std::str::FromStr for Glob {
     type Err = String;
 
     fn from_str(pattern: &str) -> Result<Self, String> {
+        if pattern.len() > MAX_LENGTH {
+            return Err(format!("a pattern must have at most {MAX_LENGTH} bytes"));
+        }
         let parts: Vec<String> = pattern.split('/').map(str::to_owned).collect();
         if parts.iter().any(|part| matches!(part.as_str(), "" | "." | "..")) {
             return Err(format!(

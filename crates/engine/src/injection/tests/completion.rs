@@ -373,7 +373,7 @@ fn removed_finalizer_is_added_again() {
 fn revert_that_downtime_of_operator_delays_is_not_measured() {
     let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
     world.settle_after(TimeDelta::minutes(10));
-    let recovery = RecoveryState::Healthy { at: world.now, unhealthy_at: None };
+    let recovery = soak_plan::injection::RecoveryState::Healthy { at: world.now, unhealthy_at: None };
     let observations =
         InjectionObservations { recovery, interrupted_at: Some(world.now), ..InjectionObservations::default() };
     let status = world.decide(&observations).status;
