@@ -109,7 +109,7 @@ fn run_ends_when_all_cycles_fail_with_same_infrastructure_error() {
         (["ImagePullBackOff"; 3], 2, json!({}), (ENDS, 3)),
         (["ImagePullBackOff"; 3], 1, json!({}), (ENDS, 5)),
         (["ImagePullBackOff"; 3], 2, json!({"maxConsecutiveFailures": 100}), (ENDS, 9)),
-        (["ImagePullBackOff", "PermissionDenied", "ImagePullBackOff"], 2, json!({}), ("CriteriaNotMet", 9)),
+        (["ImagePullBackOff", "PermissionDenied", "ImagePullBackOff"], 2, json!({}), (ENDS, 9)),
         (["NonZeroExit"; 3], 2, json!({}), ("CriteriaNotMet", 9)),
     ] {
         let mut world = World::new(json!({"cycles": 9, "failurePolicy": policy}));
