@@ -5,5 +5,5 @@ type: application
 version: 0.1.0
 appVersion: 0.1.0
 # The CRDs use CEL rules, and the operator uses the API events.k8s.io/v1.
-kubeVersion: ">=1.30.0-0"
+kubeVersion: ">=1.34.0-0"
 keywords: [soak, resilience, testing, chaos]

@@ -49,7 +49,7 @@ pub async fn attack(attacker: &Namespace, round: u32) {
 }
 
 #[tokio::test]
-async fn operator_stays_below_half_of_its_memory_limit() {
+async fn operator_stays_below_quarter_of_its_memory_limit() {
     let attacker = Namespace::create("hostile-barrage").await;
     attacker.allow("maps", json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}])).await;
     let operator = Operator::start(&attacker);

@@ -35,7 +35,7 @@ use clap::{Parser, Subcommand};
 struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// Version of Kubernetes from conda-forge, such as 1.30.3. Requires micromamba. By default, tests and benchmarks build Kubernetes from source.
+    /// Version of Kubernetes from conda-forge, such as 1.34.3. Requires micromamba. By default, tests and benchmarks build Kubernetes from source.
     #[arg(long, global = true, value_name = "VERSION")]
     kubernetes: Option<String>,
 }
@@ -158,7 +158,7 @@ fn main() -> ExitCode {
 fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
     if let Some(version) = kubernetes {
         tools::select_kubernetes(&version);
-    } else if matches!(command, Command::Demo(_) | Command::Example { .. }) {
+    } else if matches!(command, Command::Demo(_) | Command::Example { .. } | Command::Tool { .. }) {
         tools::prefer_prebuilt_kubernetes()?;
     }
     match command {
