@@ -16,7 +16,7 @@ use soak_net::{
 use soak_plan::{
     Observations, Plan, Validation,
     expr::{Condition, ExprError, Scope, Template, VariableNames, render_json},
-    injection::fields::patched_fields,
+    injection::fields::{patched_fields, revert_operations},
     template,
 };
 
@@ -218,4 +218,15 @@ fn summary_of_pod_ignores_managed_fields_and_unknown_conditions() {
     let kept =
         allocation_counter::measure(|| summary = PodSummary::from_pod(serde_json::from_str(&pod).unwrap(), true));
     assert!(summary.is_some() && kept.bytes_current < 4_096, "{kept:?}");
+}
+
+#[test]
+fn deep_patch_fault_takes_little_memory_and_time() {
+    let nested = |value: u8| (0..60).fold(json!(value), |inner, _| json!({"a": inner}));
+    let patch = json!([{"op": "remove", "path": "/a".repeat(60) + &"/".repeat(100_000)}]);
+    assert!(bounded("long path of a patch", || patched_fields(&patch, true, &nested(0), &nested(0)).is_err()));
+
+    let [before, after, now] = [0, 1, 2].map(|value| json!({"list": [{"key": "k", "a": nested(value)}]}));
+    let fields = patched_fields(&json!({"list": []}), false, &before, &after).unwrap();
+    assert!(bounded("revert of a deep field", || revert_operations(&fields, &now).is_empty()));
 }

@@ -35,6 +35,8 @@ pub const MAX_DECISION_AGE: Duration = Duration::from_secs(4);
 pub(super) const TOO_SLOW: &str = "the API server responds too slowly to inject the fault safely; trying again";
 /// Maximum size of a journal as JSON. The journal is part of a status, so it must be small (S11).
 const MAX_JOURNAL_BYTES: usize = 256 * 1_024;
+/// Maximum length of a UID in bytes. The API server of a tenant can return any string, and each claimed field has a copy.
+const MAX_UID: usize = 128;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InjectionIdentity {
@@ -120,6 +122,12 @@ impl InjectionLimits {
             return Err(InjectionError::permanent(
                 reason::DENIED_BY_POLICY,
                 format!("the fault would change {} objects, but the limit is {MAX_TARGETS}", journal.len()),
+            ));
+        }
+        if journal.iter().any(|entry| entry.target.uid.len() > MAX_UID) {
+            return Err(InjectionError::permanent(
+                reason::INVALID,
+                format!("the UID of a target must have at most {MAX_UID} bytes"),
             ));
         }
         let text = serde_json::to_vec(journal).unwrap_or_default();

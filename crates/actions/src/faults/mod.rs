@@ -547,4 +547,10 @@ mod tests {
             assert_eq!(check_revertible(&journal).is_ok(), accepted, "{journal:?}");
         }
     }
+
+    #[test]
+    fn target_with_long_uid_is_rejected() {
+        let target = ObjectRef { uid: "u".repeat(150_000), ..ObjectRef::default() };
+        assert!(InjectionLimits::check_size(&[JournalEntry { target, ..JournalEntry::default() }]).is_err());
+    }
 }

@@ -64,6 +64,10 @@ fn split_removed_map(change: FieldChange, touched: &[String]) -> Vec<FieldChange
 
 /// Maximum number of fields that a patch can set in one object.
 const MAX_PATCHED_FIELDS: usize = 256;
+/// Maximum number of fields of one object in a journal. A patch that replaces a map changes all fields in it.
+const MAX_JOURNAL_FIELDS: usize = 512;
+/// Maximum number of segments of a patched path.
+const MAX_SEGMENTS: usize = 32;
 /// Maximum number of fields of the patched object.
 const MAX_FIELDS: usize = 20_000;
 /// Maximum total length of the paths of these fields in bytes.
@@ -90,7 +94,17 @@ pub fn patched_fields(
     if touched.len() > MAX_PATCHED_FIELDS {
         return Err(format!("a patch fault can set at most {MAX_PATCHED_FIELDS} fields, but sets {}", touched.len()));
     }
-    Ok(journal_fields(before, after, &touched))
+    if touched.iter().any(|path| segments(path).count() > MAX_SEGMENTS) {
+        return Err(format!("the paths of a patch fault must have at most {MAX_SEGMENTS} segments"));
+    }
+    let fields = journal_fields(before, after, &touched);
+    if fields.len() > MAX_JOURNAL_FIELDS {
+        return Err(format!(
+            "a patch fault can affect at most {MAX_JOURNAL_FIELDS} fields, but affects {}",
+            fields.len()
+        ));
+    }
+    Ok(fields)
 }
 
 /// Returns the number of fields without further fields in a value, and the total length of the paths of all fields.
@@ -376,7 +390,7 @@ fn revert_value(
     match (before, after, now) {
         (Some(Value::Object(before)), Some(Value::Object(after)), Some(Value::Object(now))) => {
             let mut fields = now.clone();
-            for name in before.keys().chain(after.keys()) {
+            for name in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
                 match revert_value(before.get(name), after.get(name), now.get(name), overwritten) {
                     Some(value) => fields.insert(name.clone(), value),
                     None => fields.remove(name),
