@@ -365,7 +365,7 @@ impl RunCache {
             }
             TaskResult::Failed(output) | TaskResult::Pending(output) => (Some(output), true),
         };
-        match output {
+        match output.map(TaskOutput::shorten) {
             None => {}
             Some(TaskOutput::Validation(basis, validation)) => inner.validation = Some((basis, validation)),
             Some(TaskOutput::Step(observed)) => {
@@ -562,5 +562,12 @@ mod tests {
         cache.clear_backoff(&begin);
         assert!(cache.try_start(&begin));
         assert_eq!(cache.step(&key).final_observation, None);
+    }
+
+    #[test]
+    fn long_messages_are_not_cached() {
+        let (cache, output) = (RunCache::default(), TaskOutput::ObjectNotDeleted("a".into(), "f".repeat(1 << 20)));
+        cache.record_result(&Task::DeleteObject("a".into()), TaskResult::Pending(output));
+        assert!(cache.inner.lock().deletion_problems["a"].len() <= 4_096);
     }
 }

@@ -23,14 +23,12 @@ use super::{ControllerContext, observe::run_identity};
 use soak_actions::steps::RunIdentity;
 use soak_api::{SoakRun, SoakRunSpec, limits, records::digest, status::OutputValue, text};
 use soak_net::{cluster::object::is_path_segment, memory::CacheMemory};
-use soak_plan::StepObservation;
+use soak_plan::{StepObservation, observations::MAX_OBSERVED_MESSAGE};
 
 /// Replacement for a value.
 const REDACTED: &str = "[redacted]";
 /// Minimum length of a redacted value. Shorter values, such as `true` or a port, also occur in other text.
 const MIN_LENGTH: usize = 6;
-/// Maximum length of the message of an observation, in bytes.
-const MAX_MESSAGE: usize = 4_096;
 /// Maximum number of Secrets whose values are redacted.
 const MAX_SECRETS: usize = 256;
 /// Maximum total length of these values, in bytes. The redactor stores each value in several encodings, and each of its
@@ -196,7 +194,7 @@ impl Redactor {
     /// Replaces the values in an observation of a step, and then shortens its message. A message can quote a megabyte from a server, and
     /// the observations of all steps are in memory together.
     pub fn redact_observation(&self, seen: StepObservation) -> StepObservation {
-        let clean = |message| text::cut(&self.redact(message), MAX_MESSAGE);
+        let clean = |message| text::cut(&self.redact(message), MAX_OBSERVED_MESSAGE);
         match seen {
             StepObservation::Unknown
             | StepObservation::Searching
@@ -424,7 +422,9 @@ mod tests {
         let long = "a".repeat(1 << 20);
         let failed = StepObservation::Finished(soak_plan::StepResult::failed(&long, &long));
         for observation in [failed, StepObservation::Running { since: None, message: long }] {
-            assert!(format!("{:?}", Redactor::default().redact_observation(observation)).len() < 2 * MAX_MESSAGE);
+            assert!(
+                format!("{:?}", Redactor::default().redact_observation(observation)).len() < 2 * MAX_OBSERVED_MESSAGE
+            );
         }
     }
 

@@ -230,3 +230,23 @@ fn deep_patch_fault_takes_little_memory_and_time() {
     let fields = patched_fields(&json!({"list": []}), false, &before, &after).unwrap();
     assert!(bounded("revert of a deep field", || revert_operations(&fields, &now).is_empty()));
 }
+
+/// A monitor keeps an error for each subject, and the operator caches the errors of specs.
+#[test]
+fn errors_do_not_quote_long_values() {
+    let long = "a".repeat(500_000);
+    let scope = Scope::new().with("long", json!(long)).with("map", json!({}));
+    for text in ["${duration(long)}", "${timestamp(long)}", "${int(long)}", "${map[long]}"] {
+        assert!(render_json(&json!(text), &scope).unwrap_err().to_string().len() < 2_048, "{text}");
+    }
+    let manifest = json!({"apiVersion": "v1", "kind": "A", "metadata": {"name": "a"}, long: "${x}"});
+    let run = run(&json!([]), &json!([{"name": "s", "apply": {"manifest": manifest}}]));
+    assert!(Plan::parse(&run.spec).unwrap_err().to_string().len() < 8_192);
+}
+
+#[test]
+fn items_are_counted_before_they_are_rendered() {
+    let step = json!({"name": "s", "forEach": {"items": vec!["${params.a}"; 2_000]}, "sleep": {"duration": "1s"}});
+    let run = run(&parameters(), &json!([step]));
+    assert!(bounded("items of forEach", || Plan::parse(&run.spec).is_err()));
+}

@@ -9,6 +9,8 @@ use soak_api::status::{BaselineData, Failure, OutputValue, RecordRef, SectionKin
 
 /// Time that watches need to report the current state after an interruption. Until then, nothing times out.
 pub const CATCH_UP_TIME: TimeDelta = TimeDelta::seconds(10);
+/// Maximum length of the message of an observation, in bytes.
+pub const MAX_OBSERVED_MESSAGE: usize = 4_096;
 
 /// Identifies a step attempt within a run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -50,6 +50,8 @@ const DEFAULT_BACKOFF: Duration = Duration::from_secs(1);
 const PARAMETER_COPIES: usize = 8;
 /// Maximum memory of a parsed expression for each byte of its text.
 const PARSED_EXPRESSION_FACTOR: usize = 80;
+/// Maximum length of the path and of the problem of an error, in bytes. Both can quote the spec, and errors are cached.
+const MAX_ERROR_PART: usize = 2_048;
 /// Maximum memory for the samples of a check, in the status and in its monitor.
 const CHECK_BYTES: usize = 48 << 10;
 /// Memory for the small requests and responses of a step that runs at the same time as others. Only large ones are counted separately.
@@ -67,11 +69,12 @@ pub struct PlanError {
 
 impl PlanError {
     pub fn new(path: impl Into<String>, problem: impl Into<String>) -> Self {
-        Self { path: path.into(), problem: problem.into() }
+        let [path, problem] = [path.into(), problem.into()].map(|part| soak_api::text::cut(&part, MAX_ERROR_PART));
+        Self { path, problem }
     }
 
     pub(super) fn unknown_field(UnknownField { path, problem }: UnknownField) -> Self {
-        Self { path, problem }
+        Self::new(path, problem)
     }
 
     pub(super) fn expression(path: impl Into<String>, error: &ExprError) -> Self {

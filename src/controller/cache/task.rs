@@ -2,7 +2,9 @@
 
 use soak_actions::steps::StepHandle;
 use soak_api::status::{RecordRef, SectionKind};
-use soak_plan::{MutexObservation, RecordObservation, StepKey, StepObservation, Validation};
+use soak_plan::{
+    MutexObservation, RecordObservation, StepKey, StepObservation, Validation, observations::MAX_OBSERVED_MESSAGE,
+};
 
 /// Asynchronous execution of an effect.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -82,4 +84,20 @@ pub enum TaskOutput {
     ObjectNotDeleted(String, String),
     /// The receiver has accepted or rejected the notification with this ID.
     NotificationSettled(String),
+}
+
+impl TaskOutput {
+    /// Shortens the message, which can quote a hostile server. Messages of steps were already shortened after their redaction.
+    pub fn shorten(mut self) -> Self {
+        if let Self::Validation(_, Validation::Invalid { message, .. } | Validation::NotYet { message, .. })
+        | Self::Record(_, RecordObservation::Failing { message })
+        | Self::Summary(RecordObservation::Failing { message })
+        | Self::Mutex(MutexObservation::HeldBy(message))
+        | Self::Forwarded(_, Some(message))
+        | Self::ObjectNotDeleted(_, message) = &mut self
+        {
+            *message = soak_api::text::cut(message, MAX_OBSERVED_MESSAGE);
+        }
+        self
+    }
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use chrono::SubsecRound;
-use futures::future::join_all;
+use futures::{FutureExt, future::join_all};
 use kube::{Api, Resource, ResourceExt, api::DeleteParams};
 use tracing::info;
 
@@ -212,6 +212,7 @@ impl InjectionReconciler<'_> {
                     }
                 }
             })
+            .map(|(index, task, observation, until)| (index, task, observation.map(EntryObservation::shorten), until))
         }))
         .await;
         let mut has_changed = false;

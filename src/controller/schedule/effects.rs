@@ -126,13 +126,16 @@ impl ScheduleReconciler<'_> {
         let now = clock::now();
         let name = self.schedule.run_name(now);
         let manifest = self.schedule.run(&name, Some(now));
-        match self.run_client(&name)?.create(&manifest, WriteMode::DryRun).await {
-            Ok(_) => {}
-            Err(failure) if failure.class == Class::AlreadyExists => {}
-            Err(failure) => return Err(api_problem(&failure)),
-        }
+        self.dry_run(&name, &manifest).await?;
         self.check_permissions().await?;
-        self.check_plan(&manifest).await
+        self.check_plan(&name, manifest).await
+    }
+
+    async fn dry_run(&self, name: &str, manifest: &serde_json::Value) -> Result<(), Problem> {
+        match self.run_client(name)?.create(manifest, WriteMode::DryRun).await {
+            Err(failure) if failure.class != Class::AlreadyExists => Err(api_problem(&failure)),
+            _ => Ok(()),
+        }
     }
 
     async fn check_permissions(&self) -> Result<(), Problem> {
@@ -161,7 +164,7 @@ impl ScheduleReconciler<'_> {
 
     /// Checks rules that the schema can't express, such as expressions, references between steps and template
     /// parameters.
-    async fn check_plan(&self, manifest: &serde_json::Value) -> Result<(), Problem> {
+    async fn check_plan(&self, name: &str, mut manifest: serde_json::Value) -> Result<(), Problem> {
         let invalid_template = |error: PlanError| Problem {
             reason: reason::INVALID_SPEC.into(),
             message: format!("spec.runTemplate is invalid: {error}"),
@@ -182,8 +185,12 @@ impl ScheduleReconciler<'_> {
                         reference.name, account.namespace
                     ),
                 })?;
-                template::resolve(&found.spec, &run.spec, &template::specified_fields(&manifest["spec"]))
-                    .map_err(invalid_template)?
+                let spec = template::resolve(&found.spec, &run.spec, &template::specified_fields(&manifest["spec"]))
+                    .map_err(invalid_template)?;
+                // The parser relies on the limits of the schema, which don't apply to templates.
+                manifest["spec"] = json!(spec);
+                self.dry_run(name, &manifest).await?;
+                spec
             }
         };
         Plan::parse(&spec).map(drop).map_err(invalid_template)

@@ -16,6 +16,8 @@ use super::{
     meter::{self, without_charge},
 };
 
+/// Maximum length of the message of a function in bytes. It can quote an argument of any length.
+const MAX_MESSAGE: usize = 512;
 /// Maximum number of keys that an error lists.
 const MAX_LISTED_KEYS: usize = 12;
 /// Maximum number of keys among which an error suggests a similar one. The comparison takes long and doesn't count towards the cost limit.
@@ -57,7 +59,9 @@ pub(super) fn explain(error: ExecutionError, expr: &IdedExpr, context: &Context<
     }
     let problem = match error {
         ExecutionError::NoSuchKey(key) => return missing_key(&key, expr, context, expression),
-        ExecutionError::FunctionError { function, message } => format!("{}: {message}", plain_name(&function)),
+        ExecutionError::FunctionError { function, message } => {
+            format!("{}: {}", plain_name(&function), soak_api::text::cut(&message, MAX_MESSAGE))
+        }
         ExecutionError::NoSuchOverload(error) => {
             let types: Vec<String> = error
                 .argument_types()
@@ -171,7 +175,9 @@ fn missing_key_error(key: &str, container: &str, keys: Option<&[&str]>, expressi
         .and_then(|keys| super::variables::closest_match(key, keys.iter().copied()));
     let advice = match closest {
         Some(suggestion) => format!("did you mean {}?", Quoted::new(suggestion)),
-        None if is_identifier(key) && container != "a map" => format!("check it with has({container}.{key}) first"),
+        None if is_identifier(key) && container != "a map" => {
+            format!("check it with has({container}.{}) first", Quoted::new(key))
+        }
         None => "check it with `in` first".to_owned(),
     };
     ExprError::MissingKey {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
 
-use crate::ObjectEvent;
-use soak_api::failureinjection::JournalEntry;
+use crate::{ObjectEvent, observations::MAX_OBSERVED_MESSAGE};
+use soak_api::{failureinjection::JournalEntry, text};
 
 /// Result of [`InjectionEffect::FindTargets`].
 #[derive(Clone, Debug, PartialEq)]
@@ -93,6 +93,27 @@ pub enum EntryObservation {
     Retrying {
         message: String,
     },
+}
+
+impl EntryObservation {
+    /// Shortens the message, which can quote a hostile server. The observations of all targets are in memory together.
+    #[must_use]
+    pub fn shorten(mut self) -> Self {
+        let (Self::Injected { message, .. }
+        | Self::Terminating { message, .. }
+        | Self::Ended { message, .. }
+        | Self::NotInjected { message, .. }
+        | Self::Failed { message, .. }
+        | Self::Reverted { message }
+        | Self::TargetModified { message }
+        | Self::TargetDeleted { message }
+        | Self::Irreversible { message }
+        | Self::ClusterChanged { message }
+        | Self::Refused { message }
+        | Self::Retrying { message }) = &mut self;
+        *message = text::cut(message, MAX_OBSERVED_MESSAGE);
+        self
+    }
 }
 
 /// Recovery of the system after a fault.

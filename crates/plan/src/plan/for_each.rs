@@ -63,6 +63,13 @@ pub(super) fn items(
     lists: &BTreeMap<String, u32>,
     path: &str,
 ) -> Result<Vec<Item>, PlanError> {
+    let check_count = |count: usize| {
+        if count > MAX_ITEMS as usize {
+            return Err(PlanError::new(path, format!("must have at most {MAX_ITEMS} items, but has {count}")));
+        }
+        Ok(())
+    };
+    check_count(for_each.items.len())?;
     let values: Vec<String> = match for_each {
         ForEach { items, parameter: None, step: None } if !items.is_empty() => {
             let scope = Scope::new().with("params", json!(parameters));
@@ -103,9 +110,7 @@ pub(super) fn items(
             ));
         }
     };
-    if values.len() > MAX_ITEMS as usize {
-        return Err(PlanError::new(path, format!("must have at most {MAX_ITEMS} items, but has {}", values.len())));
-    }
+    check_count(values.len())?;
     let are_names =
         values.iter().all(|value| is_name(value)) && values.iter().collect::<BTreeSet<_>>().len() == values.len();
     let named = values.into_iter().enumerate().map(|(index, value)| {
