@@ -134,7 +134,13 @@ impl InjectionReconciler<'_> {
                     }
                 }
                 InjectionEffect::Inject(index) => entries.push((index, Task::Inject)),
-                InjectionEffect::CheckFault(index) => entries.push((index, Task::Check)),
+                InjectionEffect::CheckFault(index) => {
+                    entries.push((index, Task::Check));
+                    let is_due = self.status().deadline.is_some_and(|at| at <= soak_net::clock::now());
+                    if is_due && !std::mem::replace(&mut observations.has_checked_fault, true) {
+                        result = PerformResult::Changed;
+                    }
+                }
                 InjectionEffect::Revert(index) => entries.push((index, Task::Revert)),
             }
         }

@@ -52,9 +52,10 @@ fn to_subject(series: &Value) -> Subject {
     Subject { name: named.join(","), sample: parse_sample(&series["value"]), value: Value::Object(labels) }
 }
 
-/// Parses a sample of the form `[seconds, "value"]`. Ignores NaN and infinite values.
+/// Parses a sample of the form `[seconds, "value"]`. Ignores NaN. Infinite values become finite, so that JSON can hold them.
 fn parse_sample(value: &Value) -> Option<f64> {
-    value[1].as_str()?.parse::<f64>().ok().filter(|value| value.is_finite())
+    const LARGEST: f64 = 1e30;
+    value[1].as_str()?.parse::<f64>().ok().filter(|value| !value.is_nan()).map(|value| value.clamp(-LARGEST, LARGEST))
 }
 
 #[cfg(test)]
@@ -80,6 +81,7 @@ mod tests {
         let subjects = super::parse_response(&vector).unwrap();
         assert_eq!((subjects[0].name.as_str(), subjects[0].sample), ("instance=b,job=a", Some(3.0)));
         assert_eq!(subjects[1].sample, None);
+        assert_eq!(parse_sample(&json!([1.5, "+Inf"])), Some(1e30));
         let result =
             super::parse_response(&json!({"status": 400, "json": {"status": "error", "error": "parse error"}}));
         assert_eq!(result.unwrap_err(), "Prometheus rejected the query: parse error");

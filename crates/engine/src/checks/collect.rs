@@ -41,16 +41,16 @@ impl CheckSamples {
             return;
         }
         let at = cycle.started_at.timestamp_millis();
-        let (values, per) = match (read(&check.metric.source, check.statistic, cycle), &check.per) {
-            (Some(values), None) => return self.values.record(at, &values),
-            (None, _) => return self.problems.record(at, &Sketch::of(1.0)),
-            (Some(values), Some(per)) => (values, per),
-        };
-        let divisors = read(&per.source, check.statistic, cycle).unwrap_or_default();
-        // A cycle with only one of the two values would distort the ratio.
-        if !values.is_empty() && !divisors.is_empty() {
-            self.values.record(at, &Sketch::of(values.sum()));
-            self.divisors.record(at, &Sketch::of(divisors.sum()));
+        let divisors = check.per.as_ref().map(|per| read(&per.source, check.statistic, cycle));
+        match (read(&check.metric.source, check.statistic, cycle), divisors) {
+            (None, _) | (_, Some(None)) => self.problems.record(at, &Sketch::of(1.0)),
+            (Some(values), None) => self.values.record(at, &values),
+            // A cycle with only one of the two values would distort the ratio.
+            (Some(values), Some(Some(divisors))) if values.is_empty() || divisors.is_empty() => {}
+            (Some(values), Some(Some(divisors))) => {
+                self.values.record(at, &Sketch::of(values.sum()));
+                self.divisors.record(at, &Sketch::of(divisors.sum()));
+            }
         }
     }
 
@@ -70,7 +70,8 @@ impl CheckSamples {
             let first_end = start.saturating_add_unsigned(observation.interval_milliseconds);
             samples.series.merge_range(new, from.max(first_end - 1), until);
         };
-        merge(&mut self.problems, &observation.failures);
+        let needs_samples = check.statistic != Statistic::FailureRate;
+        merge(&mut self.problems, if needs_samples { &observation.sampled_failures } else { &observation.failures });
         if let MetricSource::Usage { resource, .. } = source {
             let pods = observation.pods.pods().iter().filter_map(|pod| pod.series.get(resource));
             pods.for_each(|series| merge(&mut self.values, series));

@@ -14,6 +14,8 @@ use soak_plan::{
     plan::{AcceptedPlan, CheckPlan, MetricSource},
 };
 
+/// Relative error that sums of floating-point numbers can have.
+const ROUNDING: f64 = 1e-12;
 /// Resource of a `podUsage` monitor that counts the restarts since the creation of a pod.
 const RESTARTS: &str = "restarts";
 
@@ -162,6 +164,8 @@ impl Evaluation<'_> {
 
     /// Returns the outcome. If the numbers alone don't explain it, also returns the end of the message.
     fn decide(&self, measurement: &Measurement, range: Range) -> (Outcome, String) {
+        // The sum of 0.1, 0.1 and 0.1 must not exceed 0.3.
+        let range = Range { min: range.min - range.min.abs() * ROUNDING, max: range.max + range.max.abs() * ROUNDING };
         let is_within = (range.min..=range.max).contains(&measurement.value);
         match (measurement.compare(range, self.needs_proof), self.describe_gaps()) {
             (Verdict::Failed, _) => (Outcome::Failed, String::new()),
@@ -191,13 +195,7 @@ impl Evaluation<'_> {
         if evaluations < expected / 2 {
             return Some(format!("; only {evaluations} of {expected} evaluations of the monitor had a result"));
         }
-        match self.samples.values.count() {
-            0 => Some("; the monitor found nothing to evaluate".into()),
-            count if count < expected / 2 && self.check.statistic != Statistic::FailureRate => {
-                Some(format!("; the monitor found only {count} samples in {evaluations} evaluations"))
-            }
-            _ => None,
-        }
+        (self.samples.values.count() == 0).then(|| "; the monitor found nothing to evaluate".into())
     }
 
     fn explain_unknown(&self, count: u64) -> String {

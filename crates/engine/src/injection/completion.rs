@@ -135,9 +135,10 @@ impl InjectionMachine<'_> {
         self.status.recovered_at = healthy_at;
         let has_recovery = self.plan.is_ok_and(|plan| plan.recovery.is_some());
         let (reason, message) = match self.status.termination_reason.as_str() {
-            "" if self.pending_effect().is_some() => {
-                (reason::NO_EFFECT, "The fault has ended, but the condition in spec.effect was never true")
-            }
+            "" if self.pending_effect().is_some() => (
+                reason::NO_EFFECT,
+                "The fault has ended, but the operator never found the condition in spec.effect true",
+            ),
             "" if has_recovery => (reason::RECOVERED, "The fault has ended and the system is healthy"),
             "" => (reason::RECOVERED, "The fault has ended"),
             reason::ABORTED => (reason::ABORTED, "The injection was aborted"),

@@ -325,8 +325,11 @@ impl InjectionMachine<'_> {
         {
             return self.check_effect();
         }
-        if !self.has_reached(deadline) {
+        let is_due = self.has_reached(deadline);
+        if !is_due {
             self.check_effect();
+        }
+        if !is_due || self.needs_last_check(deadline) {
             let revertible =
                 |(index, entry): (usize, &JournalEntry)| (entry.revert != RevertAction::Nothing).then_some(index);
             let revertible: Vec<usize> = self.status.journal.iter().enumerate().filter_map(revertible).collect();
@@ -350,6 +353,17 @@ impl InjectionMachine<'_> {
         }
         self.status.phase = InjectionPhase::Reverting;
         self.status.revert_started_at = Some(self.now);
+    }
+
+    /// Returns whether another client may have restored the fields while the operator was down. After the revert has started, restored
+    /// fields no longer show who restored them.
+    fn needs_last_check(&self, deadline: DateTime<Utc>) -> bool {
+        let (journal, observations) = (&self.status.journal, self.observations);
+        let has_ended = |index| matches!(observations.entries.get(&index), Some(EntryObservation::Ended { .. }));
+        observations.interrupted_at > Some(deadline)
+            && !journal.is_empty()
+            && journal.iter().all(|entry| matches!(entry.revert, RevertAction::Fields { .. }))
+            && (!observations.has_checked_fault || (0..journal.len()).all(has_ended))
     }
 
     /// Reverts the fault on all targets. An entry is final only after the operator has verified the state of its target.

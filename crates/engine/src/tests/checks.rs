@@ -191,8 +191,8 @@ fn monitor_samples_count_once_and_exclude_setup() {
     );
     expect(&monitored(http(), rate(), |_| Some(Vec::new())), RunPhase::Inconclusive, "found nothing");
     let latency = json!({"metric": "monitors.m", "statistic": "Max", "max": "100ms"});
-    let refused = |at| Some(if at < 12 { response(false) } else { Vec::new() });
-    expect(&monitored(http(), latency.clone(), refused), RunPhase::Inconclusive, "only 2 samples in 100");
+    let refused = |at| Some(if at < 12 { vec![response(false); 50].concat() } else { Vec::new() });
+    expect(&monitored(http(), latency.clone(), refused), RunPhase::Inconclusive, "only 2 of 100");
     expect(&monitored(http(), latency, |at| Some(response(at < 10))), RunPhase::Succeeded, "is 20 ms (100 samples)");
 }
 
@@ -323,4 +323,30 @@ fn lost_output_of_killed_step_prevents_success() {
     let killed = StepResult { exit_code: Some(137), ..StepResult::succeeded() };
     let status = execute_with(world, |cycle, _| if cycle == 1 { returning(json!({"x": 0})) } else { killed.clone() });
     expect(&status, RunPhase::Inconclusive, "in 2 of the cycles, the output was lost");
+}
+
+#[test]
+fn unusable_divisor_prevents_success() {
+    let world = World::new(spec(3, check(json!({"statistic": "Ratio", "per": "steps.call.outputs.all", "max": "1%"}))));
+    let outputs = |cycle| if cycle == 2 { json!({"x": 500, "all": "NaN"}) } else { json!({"x": 0, "all": 100}) };
+    expect(&execute_with(world, |cycle, _| returning(outputs(cycle))), RunPhase::Inconclusive, "in 1 of the cycles");
+}
+
+#[test]
+fn rounding_does_not_fail_check() {
+    let world = World::new(spec(3, check(json!({"statistic": "Sum", "max": 0.3}))));
+    expect(&execute_with(world, |_, _| returning(json!({"x": 0.1}))), RunPhase::Succeeded, "is 0.3");
+}
+
+#[test]
+fn checks_include_value_that_fires_alert_between_intervals() {
+    let monitor = json!({"name": "m", "promql": {"url": "http://p", "query": "q"}, "alerts": [{"name": "High", "when": "value > 5.0"}]});
+    let world = World::new(
+        json!({"monitors": [monitor], "criteria": check(json!({"metric": "monitors.m", "statistic": "Max", "max": 5}))}),
+    );
+    let plan = &world.plan().monitors[0];
+    let mut observation = MonitorObservation::new(plan, world.now);
+    let subject = Subject { name: String::new(), sample: Some(9.0), value: json!({}) };
+    observation.update(world.now, evaluate(plan, &Scope::new(), vec![subject]), false);
+    assert_eq!(observation.sketches[0].1.max(), Some(9.0));
 }

@@ -140,6 +140,8 @@ pub struct InjectionObservations {
     pub cluster_id: String,
     /// States of journal entries by index.
     pub entries: BTreeMap<usize, EntryObservation>,
+    /// Whether this reconcile has performed [`InjectionEffect::CheckFault`] after the deadline. An active fault has no state in `entries`.
+    pub has_checked_fault: bool,
     /// Time at which the condition in `spec.effect` was true.
     pub effect_observed_at: Option<DateTime<Utc>>,
     pub recovery: RecoveryState,

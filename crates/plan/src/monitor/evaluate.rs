@@ -179,6 +179,8 @@ pub struct MonitorObservation {
     pub pods: PodSeries,
     /// Result of each evaluation: 1 if an alert condition was true, otherwise 0. Empty unless a check reads the monitor.
     pub failures: Series,
+    /// Like `failures`, but only for the evaluations that had a sample.
+    pub sampled_failures: Series,
     /// Distributions of the samples, each with the time of its latest sample. Empty unless a check reads the monitor.
     pub sketches: Vec<(i64, Sketch)>,
     /// Time between two samples.
@@ -199,6 +201,7 @@ impl MonitorObservation {
             active_conditions: BTreeMap::new(),
             failed_conditions: None,
             failures: series.clone(),
+            sampled_failures: series.clone(),
             sketches: Vec::new(),
             interval_milliseconds: width,
             is_checked: plan.is_checked,
@@ -213,7 +216,14 @@ impl MonitorObservation {
         self.series.discard_before(millis);
         self.pods.discard_before(millis);
         self.failures.discard_before(millis);
+        self.sampled_failures.discard_before(millis);
         self.sketches.retain(|(at, _)| *at > millis);
+    }
+
+    fn has_new_condition(&self, subject: &str, matched_rules: &[(usize, String)]) -> bool {
+        // Further conditions are not stored, so they would always look new.
+        self.active_conditions.len() < MAX_ACTIVE_CONDITIONS
+            && matched_rules.iter().any(|(rule, _)| !self.active_conditions.contains_key(&(*rule, subject.to_owned())))
     }
 
     /// Adds an evaluation to the data for checks.
@@ -221,6 +231,9 @@ impl MonitorObservation {
         let has_failed = subjects.iter().any(|subject| !subject.matched_rules.is_empty());
         if has_failed || subjects.iter().all(|subject| subject.error.is_none()) {
             self.failures.record(millis, has_failed.into());
+            if subjects.iter().any(|subject| subject.sample.is_some() || subject.usage.is_some()) {
+                self.sampled_failures.record(millis, has_failed.into());
+            }
         }
         let mut sketch = Sketch::default();
         for sample in subjects.iter().filter_map(|subject| subject.sample) {
@@ -266,7 +279,8 @@ impl MonitorObservation {
             }
             Ok(subjects) => subjects,
         };
-        if sampled && self.is_checked {
+        if self.is_checked && (sampled || subjects.iter().any(|it| self.has_new_condition(&it.name, &it.matched_rules)))
+        {
             self.record_for_checks(now.timestamp_millis(), &subjects);
         }
         let error = subjects.iter().find_map(|subject| subject.error.as_deref());
@@ -277,9 +291,7 @@ impl MonitorObservation {
         let mut pods = Vec::new();
         for SubjectEvaluation { name, sample, usage, matched_rules, failed_rules, error: _ } in subjects {
             pods.extend(usage.filter(|_| sampled));
-            let has_new_condition =
-                matched_rules.iter().any(|(rule, _)| !self.active_conditions.contains_key(&(*rule, name.clone())));
-            if let (Some(sample), true) = (sample, sampled || has_new_condition) {
+            if let (Some(sample), true) = (sample, sampled || self.has_new_condition(&name, &matched_rules)) {
                 self.series.record(now.timestamp_millis(), sample);
             }
             for rule in failed_rules {

@@ -379,3 +379,18 @@ fn revert_that_downtime_of_operator_delays_is_not_measured() {
     let status = world.decide(&observations).status;
     assert_eq!((status.phase, status.time_to_recover_seconds), (InjectionPhase::Recovered, None));
 }
+
+#[test]
+fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
+    let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+    world.advance_time(TimeDelta::minutes(10));
+    let mut observations =
+        InjectionObservations { interrupted_at: Some(world.now), ..InjectionObservations::default() };
+    assert!(world.decide(&observations).effects.contains(&InjectionEffect::CheckFault(0)));
+    observations.has_checked_fault = true;
+    let status = world.decide(&observations).status;
+    assert_eq!((status.phase, status.termination_reason.as_str()), (InjectionPhase::Reverting, ""));
+    let ended = |index| (index, EntryObservation::Ended { by_client: true, message: String::new() });
+    observations.entries = (0..status.journal.len()).map(ended).collect();
+    assert_eq!(world.decide(&observations).status.termination_reason, reason::TARGET_MODIFIED);
+}
