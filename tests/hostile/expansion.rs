@@ -11,12 +11,12 @@ use soak_api::{
 };
 use soak_net::{
     cluster::{kubeconfig, pod_summary::PodSummary},
-    request::Networks,
+    request::{Networks, Request},
 };
 use soak_plan::{
     Observations, Plan, Validation,
     expr::{Condition, ExprError, Scope, Template, VariableNames, render_json},
-    injection::fields::{patched_fields, revert_operations},
+    injection::fields::{guard_operations, patched_fields, revert_operations},
     template,
 };
 
@@ -239,6 +239,7 @@ fn errors_do_not_quote_long_values() {
     for text in ["${duration(long)}", "${timestamp(long)}", "${int(long)}", "${map[long]}"] {
         assert!(render_json(&json!(text), &scope).unwrap_err().to_string().len() < 2_048, "{text}");
     }
+    assert!(Request::new(&format!("{long}://x"), None, [], None, None).is_err_and(|error| error.len() < 2_048));
     let manifest = json!({"apiVersion": "v1", "kind": "A", "metadata": {"name": "a"}, long: "${x}"});
     let run = run(&json!([]), &json!([{"name": "s", "apply": {"manifest": manifest}}]));
     assert!(Plan::parse(&run.spec).unwrap_err().to_string().len() < 8_192);
@@ -249,4 +250,24 @@ fn items_are_counted_before_they_are_rendered() {
     let step = json!({"name": "s", "forEach": {"items": vec!["${params.a}"; 2_000]}, "sleep": {"duration": "1s"}});
     let run = run(&parameters(), &json!([step]));
     assert!(bounded("items of forEach", || Plan::parse(&run.spec).is_err()));
+}
+
+#[test]
+fn patch_fault_does_not_repeat_long_values_of_server() {
+    let long = "a".repeat(1 << 20);
+    let object = json!({"list": [{"name": long}]});
+    let patch = (0..100).map(|number| json!({"op": "remove", "path": format!("/list/0/{number}")})).collect();
+    assert!(bounded("absent fields of a patch", || patched_fields(&patch, true, &object, &object).is_err()));
+
+    let nested = |leaf: Value| (0..60).fold(leaf, |inner, _| json!({"a": inner}));
+    let fields = patched_fields(&json!({"a": 1}), false, &json!({}), &nested(json!({"b": 1}))).unwrap();
+    let now = nested(json!({"b": 1, "c": long}));
+    assert!(!bounded("revert of a nested value", || revert_operations(&fields, &now).is_empty()));
+
+    let with = |value: u8| json!({"name=x": (0..100).map(|number| (number.to_string(), value)).collect::<Value>()});
+    let (fields, mut now) = (patched_fields(&with(1), false, &with(0), &with(1)).unwrap(), with(1));
+    now["name=x"]["name"] = long.into();
+    assert!(
+        bounded("guards of a revert", || guard_operations(&fields, &revert_operations(&fields, &now), &now).is_some())
+    );
 }

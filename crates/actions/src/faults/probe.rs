@@ -7,6 +7,7 @@ use kube::api::DynamicObject;
 
 use super::FaultContext;
 use crate::monitors::empty_response;
+use soak_api::text;
 use soak_net::{
     fair,
     request::{self, Networks, Request},
@@ -48,7 +49,8 @@ pub(super) async fn filter_by_probe(
             // Each response needs memory.
             let result = send_probe(&ctx.settings.networks, plan, scope, Absence::Fails);
             let result = fair::with_memory_for(ctx.injection.namespace.clone(), result).await;
-            (object, result)
+            // A server can return thousands of objects in one page.
+            (object, result.map_err(|message| text::cut(&message, text::MESSAGE)))
         })
         .buffered(CONCURRENCY);
     let results = tokio::time::timeout(TOTAL_TIMEOUT, probes.collect::<Vec<_>>()).await;

@@ -30,6 +30,8 @@ pub const TENANT_HEADER: HeaderName = HeaderName::from_static("soak-tenant-reque
 pub(crate) const TENANT_HEADER_VALUE: HeaderValue = HeaderValue::from_static("true");
 /// Maximum length of a response body in bytes. The rest is ignored.
 const MAX_BODY: usize = 1_048_576;
+/// Maximum length of a URL in bytes. Errors quote parts of it.
+const MAX_URL: usize = 32 << 10;
 const MAX_REDIRECTS: usize = 5;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of concurrent requests of all namespaces. Each needs an open file, and up to 512 KiB for the headers of the response and the
@@ -63,6 +65,9 @@ impl Request {
         body: Option<String>,
         authority: Option<String>,
     ) -> Result<Self, String> {
+        if url.len() > MAX_URL {
+            return Err(format!("url: must have at most {MAX_URL} bytes"));
+        }
         let url: Url = url.parse().map_err(|error| format!("url: {error}"))?;
         if !matches!(url.scheme(), "http" | "https") {
             return Err(format!("url: the scheme must be http or https, not {}", url.scheme()));

@@ -1,6 +1,6 @@
 //! Claims of active injections. No two injections can change the same field at the same time (S8).
 
-use std::collections::HashMap;
+use std::collections::BTreeSet;
 
 use super::TargetPlan;
 use soak_api::{
@@ -19,15 +19,14 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// Returns whether two claims have a field in common.
-    pub fn overlaps(&self, other: &Self) -> bool {
-        self.object == other.object && (is_within(&self.field, &other.field) || is_within(&other.field, &self.field))
+    /// Returns whether the claim has a field in common with one of the others, which are pairs of an object and a field.
+    fn overlaps(&self, others: &BTreeSet<(&str, &str)>) -> bool {
+        let (object, field, prefix) = (self.object.as_str(), self.field.as_str(), format!("{}/", self.field));
+        let mut outer = field.match_indices('/').map(|(end, _)| &field[..end]).chain([field]);
+        let next = others.range((object, prefix.as_str())..).next();
+        outer.any(|outer| others.contains(&(object, outer)))
+            || next.is_some_and(|(other, inner)| *other == object && inner.starts_with(&prefix))
     }
-}
-
-/// Returns whether `inner` is equal to `outer` or below it.
-fn is_within(inner: &str, outer: &str) -> bool {
-    inner.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// Returns the claims of a journal. A fault that only deletes an object claims nothing, because it ends immediately.
@@ -125,15 +124,9 @@ pub fn find_conflict<'a>(
     namespace: &str,
 ) -> Option<String> {
     // Tenants can create thousands of claims on each side.
-    let mut by_object: HashMap<&str, Vec<&Claim>> = HashMap::new();
-    for claim in wanted {
-        by_object.entry(&claim.object).or_default().push(claim);
-    }
-    let is_wanted = |claim: &&Claim| {
-        by_object.get(claim.object.as_str()).is_some_and(|wanted| wanted.iter().any(|it| claim.overlaps(it)))
-    };
+    let wanted = wanted.iter().map(|claim| (claim.object.as_str(), claim.field.as_str())).collect();
     injections.into_iter().find_map(|injection| {
-        let claim = injection.claims.iter().find(is_wanted)?;
+        let claim = injection.claims.iter().find(|claim| claim.overlaps(&wanted))?;
         let part = if claim.field.is_empty() { "the whole object" } else { &claim.field };
         Some(format!("{} already affects {part}", injection.describe_for(namespace)))
     })
@@ -274,7 +267,8 @@ mod tests {
             (claim("u", "/spec/paused"), claim("u", "/spec/replicas"), false, "different fields"),
             (claim("u", "/spec"), claim("v", "/spec"), false, "different objects"),
         ] {
-            assert_eq!((a.overlaps(&b), b.overlaps(&a)), (meet, meet), "{why}");
+            let overlaps = |a: &Claim, b: &Claim| a.overlaps(&[(&*b.object, &*b.field)].into());
+            assert_eq!((overlaps(&a, &b), overlaps(&b, &a)), (meet, meet), "{why}");
         }
     }
 }

@@ -72,6 +72,8 @@ const MAX_SEGMENTS: usize = 32;
 const MAX_FIELDS: usize = 20_000;
 /// Maximum total length of the paths of these fields in bytes.
 const MAX_PATH_BYTES: usize = 4 << 20;
+/// Maximum length of one of these paths in bytes. Each patched field below it has a copy.
+const MAX_PATH: usize = 4_096;
 
 /// Returns the fields for the journal of a patch fault, from the states of the object before and after the patch.
 ///
@@ -87,7 +89,7 @@ pub fn patched_fields(
     for value in [patch, before, after] {
         let (fields, path_bytes) = count_fields(value, 0);
         if fields > MAX_FIELDS || path_bytes > MAX_PATH_BYTES {
-            return Err("the object has too many fields for a patch fault".to_owned());
+            return Err("the object has too many fields, or too long names, for a patch fault".to_owned());
         }
     }
     let touched = if is_json_patch { json_patch_paths(patch) } else { merge_patch_paths(patch) };
@@ -114,6 +116,7 @@ fn count_fields(value: &Value, path_bytes: usize) -> (usize, usize) {
         (fields + more_fields, bytes.saturating_add(more_bytes))
     };
     match value {
+        _ if path_bytes > MAX_PATH => (1, usize::MAX),
         Value::Object(fields) if !fields.is_empty() => {
             fields.iter().map(|(name, value)| (name.len(), value)).fold((0, path_bytes), add)
         }
@@ -389,14 +392,11 @@ fn revert_value(
     }
     match (before, after, now) {
         (Some(Value::Object(before)), Some(Value::Object(after)), Some(Value::Object(now))) => {
-            let mut fields = now.clone();
-            for name in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
-                match revert_value(before.get(name), after.get(name), now.get(name), overwritten) {
-                    Some(value) => fields.insert(name.clone(), value),
-                    None => fields.remove(name),
-                };
-            }
-            Some(Value::Object(fields))
+            let names: BTreeSet<&String> = before.keys().chain(after.keys()).chain(now.keys()).collect();
+            let revert = |name: &String| {
+                Some((name.clone(), revert_value(before.get(name), after.get(name), now.get(name), overwritten)?))
+            };
+            Some(Value::Object(names.into_iter().filter_map(revert).collect()))
         }
         (None, Some(Value::Object(_)), Some(Value::Object(_))) => {
             let empty = json!({});
@@ -432,32 +432,32 @@ fn revert_items(before: &[Value], after: &[Value], now: &[Value], overwritten: &
     }
 }
 
-fn revert_keyed_items(
+fn revert_keyed_items<'a>(
     key: &str,
-    before: &[Value],
-    after: &[Value],
-    now: &[Value],
+    before: &'a [Value],
+    after: &'a [Value],
+    now: &'a [Value],
     overwritten: &mut bool,
 ) -> Vec<Value> {
-    let find = |items: &[Value], item: &Value| items.iter().find(|it| it[key] == item[key]).cloned();
+    let find = |items: &'a [Value], item: &Value| items.iter().find(|it| it[key] == item[key]);
     let mut items = Vec::new();
     for item in now {
         let (old, new) = (find(before, item), find(after, item));
-        match (&old, &new) {
+        match (old, new) {
             // Other clients can add fields to all items, such as environment variables to all containers.
             (None, Some(new)) if includes(item, new) => {}
             (None, Some(_)) => {
                 *overwritten = true;
                 items.push(item.clone());
             }
-            _ => items.extend(revert_value(old.as_ref(), new.as_ref(), Some(item), overwritten)),
+            _ => items.extend(revert_value(old, new, Some(item), overwritten)),
         }
     }
     for (index, old) in before.iter().enumerate().filter(|(_, old)| find(now, old).is_none()) {
         match find(after, old) {
             None => restore_item(&mut items, before, index, |item, other| item[key] == other[key]),
             // The client has removed an item that the fault had changed.
-            Some(new) => *overwritten |= new != *old,
+            Some(new) => *overwritten |= new != old,
         }
     }
     items
@@ -593,6 +593,8 @@ fn item_name_pointers(path: &str, object: &Value) -> Vec<String> {
         prefix = format!("{prefix}/{segment}");
         if segment.starts_with("name=")
             && let Some(pointer) = resolve_path(&prefix, object)
+            // A key of a map can look like the name of an item.
+            && !pointer.ends_with(segment)
         {
             names.push(format!("{pointer}/name"));
         }
