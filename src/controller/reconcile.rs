@@ -41,6 +41,8 @@ use soak_plan::{ObjectEvent, ObjectEventType};
 
 /// Maximum duration of a reconcile. After a timeout, the next reconcile continues as after a crash of the operator.
 const TIMEOUT: Duration = Duration::from_mins(2);
+/// Interval in which a slow reconcile checks whether its object still exists.
+const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum length of the error for an invalid object, in bytes.
 const MAX_ERROR: usize = 1_024;
 /// Delays after conflicts.
@@ -219,7 +221,20 @@ async fn reconcile<R: Reconciler>(object: Arc<R::Object>, driver: Arc<Driver<R>>
             Err(error) => Err(error),
         }
     };
-    run_guarded(reconciler.controller(), turn.namespace.clone(), work).await
+    tokio::select! {
+        result = run_guarded(reconciler.controller(), turn.namespace.clone(), work) => result,
+        // Tenants can remove finalizers. A deleted object no longer counts towards their limits, so it must not keep memory.
+        () = wait_until_deleted(store, &*object) => Ok(Action::await_change()),
+    }
+}
+
+async fn wait_until_deleted<K: CachedObject>(store: &Store<K>, object: &K) {
+    loop {
+        tokio::time::sleep(DELETION_CHECK_INTERVAL).await;
+        if store.get(&ObjectRef::from_obj(object)).is_none_or(|known| known.meta().uid != object.meta().uid) {
+            return;
+        }
+    }
 }
 
 /// Caches the latest version of an object from the API server, and reconciles the object again. If the object was deleted
@@ -408,6 +423,33 @@ mod tests {
         for _ in 0..3 {
             assert_eq!(next().await.as_deref(), Some("busy"));
         }
+        operator.abort();
+    }
+
+    #[tokio::test]
+    async fn reconcile_ends_when_its_object_is_deleted() {
+        let run = json!({"metadata": {"name": "a", "namespace": "gone", "uid": "u", "resourceVersion": "1"}, "spec": {"serviceAccountName": "soak"}});
+        let (sender, mut writes) = mpsc::unbounded_channel();
+        let is_writing = Arc::new(tokio::sync::Notify::new());
+        let respond = move |request: Request<Body>| {
+            let (run, sender, is_writing) = (run.clone(), sender.clone(), is_writing.clone());
+            async move {
+                if request.method() == "PATCH" {
+                    let (_open, closed) = tokio::sync::oneshot::channel::<()>();
+                    sender.send(closed).unwrap();
+                    is_writing.notify_one();
+                    return std::future::pending().await;
+                }
+                if !request.uri().path().ends_with("/soakruns") {
+                    return watch(Vec::new(), stream::empty());
+                }
+                let deleted = test_operator::event("DELETED", &run);
+                watch(vec![run], is_writing.notified_owned().map(|()| deleted).into_stream())
+            }
+        };
+        let operator = tokio::spawn(test_operator::start(respond).await.run(std::future::pending()));
+        let write = writes.recv().await.unwrap();
+        assert!(timeout(TIMEOUT / 2, write).await.is_ok(), "the reconcile still waits for its write");
         operator.abort();
     }
 }

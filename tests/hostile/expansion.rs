@@ -271,3 +271,12 @@ fn patch_fault_does_not_repeat_long_values_of_server() {
         bounded("guards of a revert", || guard_operations(&fields, &revert_operations(&fields, &now), &now).is_some())
     );
 }
+
+#[test]
+fn revert_does_not_copy_value_for_each_path_that_leads_to_it() {
+    let maps =
+        |leaf: Value| json!({"a": (0..6).fold(leaf, |inner, _| json!({"0": {"k": inner}, "name=x": {"k": inner}}))});
+    let fields = patched_fields(&json!({"a": 1}), false, &maps(json!([])), &maps(json!([1]))).unwrap();
+    let now = json!({"a": (0..6).fold(json!([1, "a".repeat(1 << 20)]), |inner, _| json!([{"name": "x", "k": inner}]))});
+    assert_eq!(bounded("paths to one value", || revert_operations(&fields, &now).len()), 1);
+}

@@ -30,7 +30,7 @@ use soak_net::{
         object::{ObjectClient, PatchKind, WriteMode},
     },
 };
-use soak_plan::{Plan, PlanError, template};
+use soak_plan::{Plan, PlanError, expr::blocking::run_blocking, template};
 
 /// Returns the tasks for which failures are cached.
 pub(super) fn tasks(effects: &[ScheduleEffect]) -> Vec<Task> {
@@ -193,7 +193,7 @@ impl ScheduleReconciler<'_> {
                 spec
             }
         };
-        Plan::parse(&spec).map(drop).map_err(invalid_template)
+        run_blocking(|| Plan::parse(&spec).map(drop)).map_err(invalid_template)
     }
 
     /// Creates a run. An existing run of this schedule counts as created.

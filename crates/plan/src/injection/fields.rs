@@ -282,14 +282,20 @@ pub fn inject_operations(changes: &[FieldChange], object: &Value) -> Vec<Value> 
 /// Returns the operations that remove all remains of the fault from an object. Changes by other clients are kept, even in a list or an
 /// object that the fault changed as a whole. The result is empty if nothing of the fault remains.
 pub fn revert_operations(changes: &[FieldChange], object: &Value) -> Vec<Value> {
-    let reverted: Vec<(&str, Option<Value>)> = changes
-        .iter()
-        .filter_map(|FieldChange { path, before, after, .. }| {
-            let now = value_at(path, object);
-            let value = revert_value(before.as_ref(), after.as_ref(), now, &mut false);
-            (value.as_ref() != now).then_some((path.as_str(), value))
-        })
-        .collect();
+    let (mut reverted, mut pointers) = (Vec::new(), Vec::<String>::new());
+    for FieldChange { path, before, after, .. } in changes {
+        // Fields never overlap, unless a hostile server has changed the shape of the object. Each would then keep a copy of one value.
+        let pointer = resolve_path(path, object).map(|pointer| pointer + "/");
+        if pointer.iter().any(|new| pointers.iter().any(|old| new.starts_with(old) || old.starts_with(new))) {
+            continue;
+        }
+        let now = value_at(path, object);
+        let value = revert_value(before.as_ref(), after.as_ref(), now, &mut false);
+        if value.as_ref() != now {
+            reverted.push((path.as_str(), value));
+            pointers.extend(pointer);
+        }
+    }
     build_operations(reverted.iter().map(|(path, value)| (*path, value.as_ref())), object)
 }
 
