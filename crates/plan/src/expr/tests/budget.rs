@@ -27,6 +27,9 @@ fn expensive_expression_exceeds_budget() {
         ("list.all(a, text <= text)", "strings compared in a loop"),
         ("list.all(a, !map[?text].hasValue())", "long key looked up in a loop"),
         ("list.all(a, string(a).matches('(a{50}){50}' + string(a)) || true)", "regular expressions compiled in a loop"),
+        ("text.matches('a[a,]{2000}b')", "regular expression with many states"),
+        ("text.find('a[a,]{2000}b') == ''", "first match of a regular expression with many states"),
+        ("text.findAll('a[a,]{2000}b') == []", "regular expression with many states and no match"),
         ("list.all(a, list.sum() > a)", "sum in a loop"),
         ("list.all(a, list.max() >= a)", "largest value in a loop"),
         ("list.all(a, list.min() <= a)", "smallest value in a loop"),
@@ -116,6 +119,7 @@ fn common_expressions_fit_budget() {
         "object.items.all(pod, object.items.size() > pod.status.restarts)",
         "object.items.all(pod, '' != log)",
         "log.findAll(',').size() == 1000",
+        "!log.matches('(?m)^(ERROR|FATAL) [0-9]{4}-[0-9]{2}-[0-9]{2} .*connection (refused|reset by peer)$')",
         "log.replace(',', ';').size() == 101000",
     ] {
         assert_eq!(Condition::parse(source, &scope.variable_names()).unwrap().evaluate(&scope), Ok(true), "{source}");
