@@ -28,6 +28,7 @@ use super::{
     backoff::Backoff,
     cached_content,
     cached_object::Cached,
+    kill_switch::KillSwitch,
     reconcile::{self, Caches, ReconcileError, Reconciler, Turn},
     wakeups::Wakeups,
     watch, write,
@@ -51,6 +52,8 @@ const MAX_ROUNDS: usize = 16;
 /// Maximum number of injections without an active fault that are reconciled concurrently. They can wait for slow
 /// servers that a user has chosen.
 const MAX_PREPARING: usize = 64;
+/// Minimum number of injections of one namespace that can be reverted concurrently, even if the limit of active injections is lower.
+const MIN_REVERTING: usize = 16;
 /// Delays after errors and failed tasks. They are short, because a fault must be reverted soon after an outage.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(250), longest: Duration::from_secs(4) };
 /// Maximum delay after the API server has refused to revert a fault, which only a user can change.
@@ -71,10 +74,34 @@ pub(super) struct InjectionContext {
     store: Store<CachedInjection>,
     /// Client for the injections of all watched namespaces, used when the cache may be outdated.
     api: Api<CachedInjection>,
-    kill_switch: super::kill_switch::KillSwitch,
-    /// Permits for injections that have no fault to revert. Other injections need no permit, because
-    /// [`InjectionLimits`](faults::InjectionLimits) limit their number.
+    kill_switch: KillSwitch,
+    /// Permits for injections that have no fault to revert.
     preparation_permits: FairSemaphore,
+    /// Permits for the other injections. There are enough for all active ones. The permits limit the reconciles of deleted injections,
+    /// which no longer count as active, but can't be canceled while they wait for the result of an expression.
+    revert_permits: FairSemaphore,
+}
+
+impl InjectionContext {
+    fn new(
+        controller: Arc<ControllerContext>,
+        settings: faults::FaultSettings,
+        store: Store<CachedInjection>,
+        api: Api<CachedInjection>,
+        kill_switch: KillSwitch,
+    ) -> Self {
+        Self {
+            controller,
+            started_at: Instant::now(),
+            revert_permits: FairSemaphore::new(settings.limits.max_active.max(MIN_REVERTING).saturating_mul(2)),
+            settings,
+            caches: Caches::default(),
+            store,
+            api,
+            kill_switch,
+            preparation_permits: FairSemaphore::new(MAX_PREPARING),
+        }
+    }
 }
 
 /// Reconciles injections until `shutdown` completes.
@@ -104,16 +131,8 @@ pub(super) async fn run(
         let active: Vec<_> = injections.state().iter().map(|it| ObjectRef::from_obj(&**it)).collect();
         futures::stream::iter(active)
     });
-    let context = InjectionContext {
-        controller: ctx,
-        started_at: Instant::now(),
-        settings: settings.faults,
-        caches: Caches::default(),
-        store: store.clone(),
-        api: watch::api(client, namespace),
-        kill_switch,
-        preparation_permits: FairSemaphore::new(MAX_PREPARING),
-    };
+    let context =
+        InjectionContext::new(ctx, settings.faults, store.clone(), watch::api(client, namespace), kill_switch);
     reconcile::run(Arc::new(context), store, watched, futures::stream::select(wakes, all_injections), shutdown).await;
 }
 
@@ -134,7 +153,8 @@ impl Reconciler for InjectionContext {
     async fn acquire_turn(&self, cached: &CachedInjection) -> Result<Turn, ReconcileError> {
         let namespace = cached.meta().namespace.clone().unwrap_or_default();
         if needs_revert(cached, self) {
-            return Ok(Turn { namespace: fair::namespace_for_reverts(&namespace), _permits: Vec::new() });
+            let permit = self.revert_permits.acquire(&namespace).await;
+            return Ok(Turn { namespace: fair::namespace_for_reverts(&namespace), _permits: vec![permit] });
         }
         let permit = self.preparation_permits.acquire(&namespace).await;
         let memory = super::acquire_spec_memory(&namespace, cached.parsed_size()).await;
@@ -312,5 +332,35 @@ impl InjectionReconciler<'_> {
             None if finished => Action::await_change(),
             next => Action::requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::{FutureExt, stream};
+    use serde_json::json;
+
+    use super::*;
+    use crate::controller::{kill_switch, test_operator};
+    use soak_api::failureinjection::JournalEntry;
+
+    #[tokio::test]
+    async fn reconciles_of_deleted_injections_are_limited_and_do_not_delay_other_namespaces() {
+        let endless = |_| std::future::ready(test_operator::watch(Vec::new(), stream::empty()));
+        let controller = test_operator::start(endless).await.ctx;
+        let (settings, client) = (faults::FaultSettings::default(), controller.client.clone());
+        let max_active = settings.limits.max_active;
+        let (store, api) = (reflector::store().0, Api::all(client.clone()));
+        let ctx = InjectionContext::new(controller, settings, store, api, kill_switch::watch(client, "own").1);
+        let turns = |namespace: &str| {
+            let status = json!({"journal": [JournalEntry::default()]});
+            let active = json!({"metadata": {"namespace": namespace}, "spec": {}, "status": status});
+            let active: CachedInjection = serde_json::from_value(active).unwrap();
+            let turn = || tokio::task::unconstrained(ctx.acquire_turn(&active)).now_or_never();
+            std::iter::from_fn(turn).take(10 * max_active).collect::<Vec<_>>()
+        };
+        let attack = turns("attacker");
+        assert_eq!(attack.len(), max_active);
+        assert_eq!(turns("victim").len(), max_active / 2, "each active injection of a namespace gets a turn");
     }
 }
