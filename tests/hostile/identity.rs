@@ -19,6 +19,7 @@ use crate::{
 use soak_api::{ObjectStore, records::RunRef};
 use soak_net::{
     cluster::{
+        Cluster, OnWatchFailure, Wake,
         client::{Account, ImpersonatingClients},
         kinds::{KindCache, group_version_kind},
     },
@@ -98,6 +99,23 @@ async fn invalid_api_version_is_rejected_and_kinds_are_requested_as_tenant() {
     kinds.get(&client, &group_version_kind("v1", "Pod")).await.unwrap();
     let user = Some("system:serviceaccount:team:soak".to_owned());
     assert_eq!(*requests.lock().unwrap(), [("/api/v1".to_owned(), user)]);
+}
+
+#[tokio::test]
+async fn name_of_namespace_does_not_select_other_object() {
+    let requests = Arc::new(Mutex::new(Vec::new()));
+    let recorded = requests.clone();
+    let respond = move |request: Request<Body>| {
+        recorded.lock().unwrap().push(request.uri().path().to_owned());
+        async { Err::<Response<Body>, BoxError>("no connection".into()) }
+    };
+    let client = Client::new(tower::service_fn(respond), "default");
+    let (wake, failed): (Wake, OnWatchFailure) = (Arc::new(|_| {}), Arc::new(|_, _| {}));
+    let cluster = Cluster::new_remote((&client, "remote", &Arc::default()), "n", &wake, &failed);
+    for name in ["victim%2fconfigmaps%2fdatabase", "victim/configmaps/database", "?watch=true", "..", "team"] {
+        let _ = cluster.find_namespace(name).await;
+    }
+    assert_eq!(*requests.lock().unwrap(), ["/api/v1/namespaces/team"]);
 }
 
 /// The rules of the CRD apply to runs. A template can contain any text, and so can the ConfigMap of a resolved spec.

@@ -6,8 +6,7 @@ use std::{
 };
 
 use chrono::{DateTime, Utc};
-use k8s_openapi::api::core::v1::Namespace;
-use kube::{Api, Client};
+use kube::Client;
 
 use super::{InjectionError, helper::HelperSettings};
 use soak_api::{
@@ -228,9 +227,7 @@ impl FaultContext<'_> {
             ));
         }
         let Some((key, value)) = &limits.namespace_label else { return Ok(()) };
-        let namespaces: Api<Namespace> = Api::all(self.cluster.clients.operator().clone());
-        let found = namespaces.get_opt(namespace).await.map_err(ApiFailure::from)?;
-        let labels = found.and_then(|it| it.metadata.labels).unwrap_or_default();
+        let labels = self.cluster.find_namespace(namespace).await?.and_then(|it| it.labels).unwrap_or_default();
         if labels.get(key) == Some(value) {
             return Ok(());
         }

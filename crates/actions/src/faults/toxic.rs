@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use http::Uri;
+use reqwest::Url;
 use serde_json::{Value, json};
 
 use super::{FaultContext, InjectionError, TOO_SLOW, injected};
@@ -182,8 +182,8 @@ async fn handle_unreachable(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef, messag
 /// Returns the namespace of a URL such as `http://toxiproxy.team-a.svc:8474`, or `None` if its host is not a Service. Without `svc`, the host
 /// could also be an external one. To distinguish them, the operator would have to reveal whether the namespace exists.
 pub(super) fn service_namespace(url: &str) -> Option<String> {
-    let url: Uri = url.parse().ok()?;
-    let mut labels = url.host()?.split('.').skip(1);
+    let url: Url = url.parse().ok()?;
+    let mut labels = url.host_str()?.split('.').skip(1);
     let namespace = labels.next()?;
     labels.next()?.eq_ignore_ascii_case("svc").then(|| namespace.to_ascii_lowercase())
 }
@@ -198,6 +198,8 @@ mod tests {
             ("http://toxiproxy.team-a.svc.cluster.local:8474", Some("team-a")),
             ("http://toxiproxy.team-a.svc:8474/", Some("team-a")),
             ("http://u@x.TEAM-A.SVC.:8474", Some("team-a")),
+            ("http://toxiproxy.team%2Da.svc", Some("team-a")),
+            ("http://[a.team-a%2fconfigmaps%2fb.svc.]", None),
             ("http://toxiproxy.example:8474", None),
             ("http://toxiproxy:8474", None),
             ("http://toxiproxy.example.com", None),

@@ -6,7 +6,7 @@ use std::{
 };
 
 use futures::{FutureExt, StreamExt, future::BoxFuture, stream};
-use k8s_openapi::api::core::v1::{Namespace, ServiceAccount};
+use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::Api;
 
 use super::{
@@ -197,12 +197,11 @@ async fn check_namespaces<'a>(
             required.entry(namespace).or_insert(&ctx.step.field);
         }
     }
-    let namespaces: Api<Namespace> = Api::all(cluster.clients.operator().clone());
     for (namespace, field) in required {
         if created.namespaces.contains(&namespace) {
             continue;
         }
-        match namespaces.get_metadata_opt(&namespace).await.map_err(ApiFailure::from) {
+        match cluster.find_namespace(&namespace).await {
             Ok(None) => {
                 return Err(retry_later(reason::NOT_FOUND, format!("{field}: namespace {namespace} does not exist")));
             }

@@ -24,7 +24,7 @@ pub use watch_loop::{WATCH_TIMEOUT_SECONDS, watch_backoff};
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Namespace;
-use kube::{Api, Client};
+use kube::{Api, Client, api::ObjectMeta};
 use tokio::sync::Notify;
 
 use self::{
@@ -102,14 +102,24 @@ impl Cluster {
         }
     }
 
-    /// Returns whether a namespace is being deleted or no longer exists. Uses the permissions of the operator, because those of service
-    /// accounts are deleted with the namespace. Returns false if the API server does not respond.
-    pub async fn is_namespace_terminating(&self, name: &str) -> bool {
-        let namespaces: Api<Namespace> = Api::all(self.clients.operator().clone());
-        match namespaces.get_metadata_opt(name).await {
-            Ok(namespace) => namespace.is_none_or(|it| it.metadata.deletion_timestamp.is_some()),
-            Err(_) => false,
+    /// Returns the metadata of a namespace, or `None` if it does not exist. Uses the permissions of the operator, because those of service
+    /// accounts are deleted with the namespace.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the request fails.
+    pub async fn find_namespace(&self, name: &str) -> Result<Option<ObjectMeta>, ApiFailure> {
+        // The name can come from a spec, and must not select another object.
+        if !object::is_path_segment(name) {
+            return Ok(None);
         }
+        let namespaces: Api<Namespace> = Api::all(self.clients.operator().clone());
+        Ok(namespaces.get_metadata_opt(name).await?.map(|namespace| namespace.metadata))
+    }
+
+    /// Returns whether a namespace is being deleted or no longer exists. Returns false if the API server does not respond.
+    pub async fn is_namespace_terminating(&self, name: &str) -> bool {
+        self.find_namespace(name).await.is_ok_and(|found| found.is_none_or(|it| it.deletion_timestamp.is_some()))
     }
 
     /// Requests a check of the connection after a failed request.
