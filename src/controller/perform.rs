@@ -285,8 +285,8 @@ async fn run_task_without_plan(ctx: &ControllerContext, cache: &RunCache, run: &
 }
 
 async fn delete_object(cluster: &Cluster, run: &SoakRun, object: &TrackedObject) -> TaskResult {
-    let status = run.status.clone().unwrap_or_default();
-    match steps::delete_tracked_object(cluster, &run_identity(run), object, &status).await {
+    let Some(status) = &run.status else { return TaskResult::Retry };
+    match steps::delete_tracked_object(cluster, &run_identity(run), object, status).await {
         DeleteResult::Deleted | DeleteResult::NotOwned | DeleteResult::KindNotServed => {
             TaskResult::Reported(TaskOutput::ObjectDeleted(object_key(object)))
         }
@@ -370,16 +370,41 @@ mod tests {
         let observations = Observations { validation: Some(Validation::Accepted), ..Observations::default() };
         let status = soak_engine::decide(Ok(&plan), &run, &observations, soak_net::clock::now()).status;
         let keys = live_steps(&status);
-        let (plan, run) = (Ok(Arc::new(plan)), Arc::new(SoakRun { status: Some(status), ..run }));
+        let effects = keys.into_iter().map(Effect::StartStep).collect();
+        let kept = memory_of_waiting_tasks(plan, SoakRun { status: Some(status), ..run }, effects);
+        assert!(kept < 16 * 250_000, "{kept}");
+    }
+
+    #[test]
+    fn waiting_deletions_share_status() {
+        let _memory = test_operator::MEMORY.lock();
+        let phases = json!([{"name": "p", "steps": [{"name": "s", "sleep": {"duration": "1s"}}]}]);
+        let spec = json!({"serviceAccountName": "soak", "cycles": 1, "phases": phases});
+        let metadata = json!({"name": "r", "namespace": "n", "uid": "u"});
+        let mut run: SoakRun = serde_json::from_value(json!({"metadata": metadata, "spec": spec})).unwrap();
+        run.status = Some(SoakRunStatus { message: "a".repeat(1 << 20), ..SoakRunStatus::default() });
+        let object = |number| {
+            let object =
+                json!({"apiVersion": "v1", "kind": "Pod", "name": format!("p{number}"), "deleteAfter": "Phase"});
+            serde_json::from_value(object).unwrap()
+        };
+        let effects = (0..64).map(object).map(Effect::DeleteObject).collect();
+        let kept = memory_of_waiting_tasks(Plan::parse(&run.spec).unwrap(), run, effects);
+        assert!(kept < 16 << 20, "{kept}");
+    }
+
+    /// Performs effects with an API server that never completes a response. Returns the memory that their tasks keep, in bytes.
+    fn memory_of_waiting_tasks(plan: Plan, run: SoakRun, effects: Vec<Effect>) -> i64 {
+        let (plan, run) = (Ok(Arc::new(plan)), Arc::new(run));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let endless = |_| std::future::ready(test_operator::watch(Vec::new(), stream::empty()));
         let ctx = runtime.block_on(test_operator::start(endless)).ctx;
         let (cache, memory) = (ctx.caches.get("u"), Arc::new(fair::FairSemaphore::new(1).empty_permit("n")));
-        let effects = keys.iter().cloned().map(Effect::StartStep).collect();
+        let tasks = effects.len();
         let kept = allocation_counter::measure(|| {
             runtime.block_on(perform(&ctx, &plan, &run, &memory, None, &cache, effects));
         });
-        assert_eq!(keys.iter().filter(|key| cache.is_busy(key)).count(), 16);
-        assert!(kept.bytes_current < 16 * 250_000, "{kept:?}");
+        assert_eq!(Arc::strong_count(&memory), tasks + 1, "some tasks have finished");
+        kept.bytes_current
     }
 }

@@ -54,6 +54,8 @@ const PARSED_EXPRESSION_FACTOR: usize = 80;
 const MAX_ERROR_PART: usize = 2_048;
 /// Maximum memory for the samples of a check, in the status and in its monitor.
 const CHECK_BYTES: usize = 48 << 10;
+/// Memory of a step in the status, with its outputs and the messages of its previous attempts.
+const STEP_STATUS_BYTES: usize = 6 << 10;
 /// Memory for the small requests and responses of a step that runs at the same time as others. Only large ones are counted separately.
 const CONCURRENT_STEP_BYTES: usize = 32 << 10;
 
@@ -177,7 +179,7 @@ pub struct Plan {
     pub phases: Vec<PhasePlan>,
     pub cleanup: Option<PhasePlan>,
     pub monitors: Vec<MonitorPlan>,
-    /// Upper bound of the memory that the plan takes, in bytes.
+    /// Upper bound of the memory that the plan and the status of its steps take, in bytes.
     pub memory: usize,
     cycle_timeout: Duration,
     setup_timeout: Duration,
@@ -250,6 +252,7 @@ impl Plan {
         let concurrent_steps: usize = groups.map(|it| it.steps.len().saturating_sub(usize::from(!it.background))).sum();
         let memory = tree_bytes(&serde_json::to_vec(spec).unwrap_or_default())
             + copied_bytes
+            + STEP_STATUS_BYTES * steps
             + CONCURRENT_STEP_BYTES * concurrent_steps
             + CHECK_BYTES * criteria.checks.len()
             + PARSED_EXPRESSION_FACTOR * names.expression_bytes()
