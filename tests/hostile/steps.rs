@@ -124,6 +124,14 @@ fn container_that_is_not_an_object_is_rejected() {
     assert!(failure(&execute(&step, 1, &Value::Null)).contains("containers"));
 }
 
+#[test]
+fn pod_does_not_respond_to_patch_in_place_of_api_server() {
+    let patch =
+        json!({"objectRef": {"apiVersion": "v1", "kind": "Pod", "name": "a"}, "subresource": "proxy", "patch": {}});
+    let forged = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "resourceVersion": "99999"}});
+    assert!(failure(&execute(&json!({"name": "s", "patch": patch}), 1, &forged)).contains("can't be patched"));
+}
+
 /// A reconcile has the results of all steps in its memory before the engine checks their size.
 #[test]
 fn long_outputs_are_not_collected() {

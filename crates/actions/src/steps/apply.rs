@@ -84,22 +84,37 @@ pub(super) fn add_metadata(
 }
 
 async fn apply(ctx: &StepContext<'_>, step: &ApplyStep) -> Result<StartedStep, ObjectError> {
-    let (target, mut manifest) = prepare(ctx, &step.manifest, None).await?;
+    let (target, manifest) = prepare(ctx, &step.manifest, None).await?;
+    match apply_unless_deleted(ctx, step, &target, manifest).await? {
+        Some(started) => Ok(started),
+        None => Ok(wait_for_deletion(ctx, &target).await),
+    }
+}
+
+/// Applies a manifest. Returns `None` if the object is being deleted. A task reserves memory for one response only, so this function drops
+/// each response before the next request.
+async fn apply_unless_deleted(
+    ctx: &StepContext<'_>,
+    step: &ApplyStep,
+    target: &ObjectClient,
+    mut manifest: Value,
+) -> Result<Option<StartedStep>, ObjectError> {
     let before = target.get().await.map_err(ObjectError::Request)?;
     if before.as_ref().is_some_and(is_being_deleted) {
-        return Ok(wait_for_deletion(ctx, &target).await);
+        return Ok(None);
     }
     if let Some(delete_after) = delete_after(before.as_ref(), &ctx.run.uid, step.delete_after) {
         add_metadata(&mut manifest, creation_labels(ctx, delete_after), vec![(label::CREATED_BY, ctx.run.uid.clone())]);
     }
+    drop(before);
     match target.patch(PatchKind::Apply { force: step.force }, None, &manifest, WriteMode::Normal).await {
         // Another client has just deleted the object.
-        Ok(object) if is_being_deleted(&object) => Ok(wait_for_deletion(ctx, &target).await),
+        Ok(object) if is_being_deleted(&object) => Ok(None),
         Ok(object) => {
             let object = serde_json::to_value(&object).unwrap_or_default();
-            Ok(StartedStep::finished(outputs::finish_with(ctx, "object", object)))
+            Ok(Some(StartedStep::finished(outputs::finish_with(ctx, "object", object))))
         }
-        Err(failure) => Ok(handle_failure(&target, &failure).await),
+        Err(failure) => Ok(Some(handle_failure(target, &failure).await)),
     }
 }
 

@@ -30,12 +30,16 @@ pub(super) async fn prepare(ctx: &StepContext<'_>, step: &PatchStep) -> Result<(
             format!("{}.patch.patch: must be {expected} for this type", ctx.step.field),
         )));
     }
+    // The response of `proxy` comes from a pod, which could forge the state of the object for the watches of other runs.
     if let Some(subresource) = &step.subresource
-        && !is_path_segment(subresource)
+        && (!is_path_segment(subresource) || subresource == "proxy")
     {
         return Err(ObjectError::Invalid(StepResult::failed(
             reason::INVALID,
-            format!("{}.patch.subresource: `{subresource}` is not a valid subresource", ctx.step.field),
+            format!(
+                "{}.patch.subresource: `{subresource}` can't be patched; use a subresource such as status",
+                ctx.step.field
+            ),
         )));
     }
     Ok((ctx.resolve(&step.object_ref).await?, patch))
