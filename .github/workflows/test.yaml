@@ -41,11 +41,6 @@ jobs:
     steps:
       - *checkout
       - *tools
-      - name: Measure the line coverage of the unit tests
-        run: |
-          rustup component add llvm-tools
-          cargo llvm-cov --workspace --lib --bins --html
-          cargo llvm-cov report --json --summary-only |
-            jq --raw-output '.data[0].totals.lines | "Unit tests execute \(.covered) of \(.count) lines."' >>"$GITHUB_STEP_SUMMARY"
+      - run: cargo xtask test coverage
       - uses: actions/upload-artifact@v4
         with: {name: coverage, path: target/llvm-cov/html}

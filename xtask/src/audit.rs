@@ -1,11 +1,12 @@
-//! Checks of secrets, scripts, workflows and dependencies.
+//! Checks of secrets, scripts, workflows, dependencies and line coverage.
 
-use std::path::Path;
+use std::{fs, path::Path};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use regex::RegexSet;
+use serde_json::{Map, Value};
 
-use crate::{text, tools, workspace};
+use crate::{example, text, tools, workspace};
 
 /// Formats of credentials. Passwords have no format, so the scan doesn't find them.
 const SECRETS: [(&str, &str); 8] = [
@@ -17,6 +18,18 @@ const SECRETS: [(&str, &str); 8] = [
     ("GitHub token", r"(gh[pousr]|github_pat)_[A-Za-z0-9_]{36}"),
     ("GitLab token", r"glpat-[A-Za-z0-9_-]{20}"),
     ("Slack credential", r"xox[abp]-[0-9]{8}|/services/T[A-Z0-9]{8,}/B[A-Z0-9]{8,}/[A-Za-z0-9]{24}"),
+];
+
+/// Crates whose line coverage is measured, and the minimum in percent. Tests on a cluster execute most code of the crates without one.
+const COVERAGE: [(&str, &str, f64); 8] = [
+    ("analysis", "crates/analysis/src", 90.0),
+    ("api", "crates/api/src", 0.0),
+    ("plan", "crates/plan/src", 90.0),
+    ("engine", "crates/engine/src", 90.0),
+    ("net", "crates/net/src", 0.0),
+    ("actions", "crates/actions/src", 0.0),
+    ("plugin", "crates/kubectl-soak/src", 0.0),
+    ("operator", "src", 0.0),
 ];
 
 /// Scans all files for secrets, and lints the scripts.
@@ -38,6 +51,35 @@ pub fn workflows_and_dependencies() -> Result<()> {
     workspace::run(&tools::conda("actionlint", "1.7.12")?, &workflows, &[])?;
     let checks = ["--log-level=error", "check", "bans", "licenses", "sources"];
     workspace::run(&tools::conda("cargo-deny", "0.19.0")?, &checks, &[])
+}
+
+/// Measures the line coverage of the unit tests, and prints it for each crate in percent.
+///
+/// # Errors
+///
+/// Returns an error if a test fails, or if the coverage of a crate is below its minimum.
+pub fn coverage() -> Result<()> {
+    workspace::run("rustup", &["component", "add", "llvm-tools"], &[])?;
+    let (program, report) = (tools::conda("cargo-llvm-cov", "0.8.5")?, workspace::target().join("llvm-cov/lines.json"));
+    workspace::run(&program, &["llvm-cov", "--workspace", "--lib", "--html"], &[])?;
+    let summary = ["llvm-cov", "report", "--json", "--summary-only", "--output-path", &report.to_string_lossy()];
+    workspace::run(&program, &summary, &[])?;
+    let report: Value = serde_json::from_slice(&fs::read(report)?)?;
+    let files = report["data"][0]["files"].as_array().context("the coverage report has no files")?;
+    let (mut results, mut missed) = (Map::new(), Vec::new());
+    for (name, directory, minimum) in COVERAGE {
+        let directory = workspace::root().join(directory);
+        let is_in_crate = |file: &&Value| Path::new(example::text(file, "filename")).starts_with(&directory);
+        let lines = |field: &str| -> f64 {
+            files.iter().filter(is_in_crate).filter_map(|file| file["summary"]["lines"][field].as_f64()).sum()
+        };
+        let percent = (1e3 * lines("covered") / lines("count").max(1.0)).round() / 10.0;
+        results.insert(name.into(), percent.into());
+        missed.extend((percent < minimum).then(|| format!("{name} has {percent} % instead of {minimum} %")));
+    }
+    println!("{}", Value::Object(results));
+    ensure!(missed.is_empty(), "the line coverage is too low: {}", missed.join(", "));
+    Ok(())
 }
 
 /// Returns the location and the kind of each secret, but not its value.

@@ -40,6 +40,8 @@ enum Group {
     Audit,
     /// Unit tests, generated files and manifests.
     Unit,
+    /// Line coverage of the unit tests. Requires rustup, and micromamba or cargo-llvm-cov. The last line is JSON.
+    Coverage,
     /// Tests on a cluster.
     Cluster,
     /// Waits that follow a write of the same run, with delayed watch events. The last line is JSON.
@@ -63,7 +65,7 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Also run the whole audit, the examples ci-soak and hub-switchover, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Also run the whole audit, the coverage, the examples ci-soak and hub-switchover, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
     all: bool,
 }
@@ -80,6 +82,7 @@ pub fn run(options: &Options) -> Result<()> {
         Some(Group::Lint) => lint(),
         Some(Group::Audit) => audit::files().and_then(|()| audit::workflows_and_dependencies()),
         Some(Group::Unit) => unit(filter).and_then(|()| manifests(filter)),
+        Some(Group::Coverage) => audit::coverage(),
         Some(Group::Cluster) => with_cluster(CLUSTER, options, |cluster| {
             run_tests("cluster", &filter.into_iter().collect::<Vec<_>>(), &environment(cluster)?)
         }),
@@ -108,6 +111,7 @@ fn all(options: &Options) -> Result<()> {
     part("secrets and scripts", audit::files)?;
     if options.all {
         part("workflows and dependencies", audit::workflows_and_dependencies)?;
+        part("coverage", audit::coverage)?;
     }
     manifests(None)?;
     with_cluster(CLUSTER, options, |cluster| {
