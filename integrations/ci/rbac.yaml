@@ -10,9 +10,9 @@ rules:
   - apiGroups: [soak.dev]
     resources: [soakruns]
     verbs: [create, get, list, watch, patch]
-  # Records for the report.
+  # Records for the report, and `kubectl soak events`.
   - apiGroups: [""]
-    resources: [configmaps]
+    resources: [configmaps, events]
     verbs: [get, list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -174,9 +174,38 @@ async fn plugin_starts_and_controls_runs() {
     let names = text(&soak(&namespace, &["get", "-o", "name"]).stdout);
     assert_eq!(names.lines().count(), 3, "{names}");
     assert!(text(&soak(&namespace, &["events", "bad"]).stdout).contains("CycleFailed"));
+    let misspelled = soak(&namespace, &["run", "chek"]);
+    assert!(text(&misspelled.stderr).contains("\"chek\" not found"), "{}", text(&misspelled.stderr));
     let suspended = soak(&namespace, &["suspend", "good"]);
     assert_eq!(suspended.status.code(), Some(1));
     assert!(text(&suspended.stderr).contains("has already finished: Succeeded"), "{}", text(&suspended.stderr));
+    operator.terminate();
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn logs_and_events_include_deleted_pods_of_short_steps() {
+    let namespace = Namespace::create("plugin").await;
+    let script = r"printf '\033[32mline\033[0m ${cycle.number} \377\n'";
+    let pod = json!({"image": "localhost/busybox:1", "command": ["sh", "-c", script]});
+    let phases = json!([{"name": "work", "steps": [{"name": "print", "pod": pod}]}]);
+    namespace.create_run("short", json!({"cycles": 4, "suspend": true, "phases": phases})).await;
+    let operator = Operator::start(&namespace);
+    let follower = namespace.clone();
+    let logs = tokio::task::spawn_blocking(move || soak(&follower, &["logs", "-f", "soakrun.soak.dev/short", "print"]));
+    let misspelled = soak(&namespace, &["logs", "-f", "short", "prin"]);
+    assert!(text(&misspelled.stderr).contains("must be one of work/print"), "{}", text(&misspelled.stderr));
+    namespace.patch_run("short", json!({"suspend": false})).await;
+    namespace.wait_until_finished("short").await;
+    // The command may have started after the first cycle.
+    let logs = text(&logs.await.unwrap().stdout);
+    for cycle in 2..=4 {
+        let line = format!("[cycle {cycle} work/print] line {cycle} \u{fffd}\n");
+        assert_eq!(logs.matches(&line).count(), 1, "{logs}");
+    }
+    assert!(text(&soak(&namespace, &["logs", "-f", "short"]).stdout).contains("line 4"));
+    let events = text(&soak(&namespace, &["events", "short"]).stdout);
+    assert!(events.contains("pod/short-print-c1-"), "{events}");
     operator.terminate();
     namespace.delete().await;
 }

@@ -31,10 +31,19 @@ pub fn tail(text: &str, bytes: usize) -> &str {
     }
 }
 
-/// Escapes characters that control a terminal or reorder its text, in the form that JSON uses. Keeps line breaks.
+/// Escapes characters that control a terminal or reorder its text, in the form that JSON uses. Keeps line breaks. Removes colors, which
+/// many logs have.
 pub fn printable(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
-    for c in text.chars() {
+    let mut rest = text.chars();
+    while let Some(c) = rest.next() {
+        if c == '\x1b'
+            && let Some(code) = rest.as_str().strip_prefix('[')
+            && let Some(after) = code.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';').strip_prefix('m')
+        {
+            rest = after.chars();
+            continue;
+        }
         // The characters of the last two ranges change the direction of the text that follows.
         if (c.is_control() && c != '\n') || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
             // Writing to a string does not fail.
@@ -55,6 +64,11 @@ mod tests {
         assert_eq!(cut("short", 64), "short");
         assert_eq!(cut("abcdefgh", 6), "abc…");
         assert_eq!(cut("ääääää", 8).len(), 7);
+    }
+
+    #[test]
+    fn colors_are_removed_and_other_sequences_are_escaped() {
+        assert_eq!(printable("\x1b[1;32mok\x1b[m \x1b[2J \x1b\x1b[0m[2J"), r"ok \u001b[2J \u001b[2J");
     }
 
     #[test]

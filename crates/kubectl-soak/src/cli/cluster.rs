@@ -1,11 +1,8 @@
 //! Access to the cluster of the user.
 
-use std::{collections::HashSet, fmt::Debug, path::PathBuf, time::Duration};
+use std::{fmt::Debug, path::PathBuf, time::Duration};
 
-use k8s_openapi::{
-    NamespaceResourceScope,
-    api::core::v1::{Event, Pod, Secret},
-};
+use k8s_openapi::{NamespaceResourceScope, api::core::v1::Secret};
 use kube::{
     Api, Client, Config, Resource, ResourceExt,
     api::{ApiResource, DynamicObject, ListParams, Patch, PatchParams},
@@ -15,7 +12,11 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{ClusterOptions, warn};
-use soak_api::{FailureInjection, ObjectStore, SoakRun, SoakRunStatus, SoakSchedule, names::label, records::RunRef};
+use soak_api::{
+    FailureInjection, ObjectStore, SoakRun, SoakRunStatus, SoakSchedule,
+    names::label,
+    records::{CycleRecord, RunRef},
+};
 use soak_net::{
     cluster::{
         client,
@@ -25,8 +26,8 @@ use soak_net::{
     pages::Pages,
     request::Networks,
     results::{
-        self, ConfigMapStore, ImmutableConfigMap, ObjectStoreClient, RecordStore, StoreError, StoreSettings,
-        StoredRecord, TenantClient,
+        self, ConfigMapStore, ImmutableConfigMap, ObjectStoreClient, RecordPart, RecordStore, StoreError,
+        StoreSettings, StoredRecord, TenantClient,
     },
 };
 use soak_plan::plan;
@@ -85,13 +86,14 @@ pub struct Cluster {
 impl Cluster {
     /// Connects in the same way as kubectl: with the given file, `KUBECONFIG` or `~/.kube/config`.
     pub async fn connect(options: ClusterOptions) -> Result<Self, ClusterError> {
-        let ClusterOptions { kubeconfig, context, namespace } = options;
+        let ClusterOptions { kubeconfig, context, namespace, user } = options;
         let options = KubeConfigOptions { context, ..KubeConfigOptions::default() };
-        let config = match kubeconfig {
+        let mut config = match kubeconfig {
             Some(path) => Config::from_custom_kubeconfig(Kubeconfig::read_from(path)?, &options).await?,
             None if options.context.is_some() => Config::from_kubeconfig(&options).await?,
             None => Config::infer().await?,
         };
+        config.auth_info.impersonate = user.or(config.auth_info.impersonate);
         let is_default_namespace = namespace.is_none();
         let namespace = namespace.unwrap_or_else(|| config.default_namespace.clone());
         Ok(Self { is_default_namespace, ..Self::new(client::connect(config)?, &namespace) })
@@ -152,19 +154,6 @@ impl Cluster {
         list(&self.api(), &format!("{}={run_uid}", label::RUN_UID)).await
     }
 
-    /// Returns the events of a run, and of its pods and injections, oldest first.
-    pub async fn events(&self, run: &str) -> Result<Vec<Event>, ClusterError> {
-        let uid = self.get_run(run).await?.uid().unwrap_or_default();
-        let injections = self.injections(&uid).await?;
-        let pods: Vec<Pod> = list(&self.api(), &format!("{}={uid}", label::RUN_UID)).await?;
-        let uids = injections.iter().filter_map(ResourceExt::uid).chain(pods.iter().filter_map(ResourceExt::uid));
-        let uids: HashSet<String> = uids.chain([uid]).collect();
-        let mut events: Vec<Event> = list(&self.api(), "").await?;
-        events.retain(|event| event.involved_object.uid.as_ref().is_some_and(|uid| uids.contains(uid)));
-        events.sort_by_key(super::events::last_seen);
-        Ok(events)
-    }
-
     /// Creates a run of a schedule with the permissions of the user. Returns the name of the run.
     pub async fn trigger(&self, schedule: &str, name: Option<String>) -> Result<String, ClusterError> {
         let schedules: Api<SoakSchedule> = Api::namespaced(self.client.clone(), &self.namespace);
@@ -206,10 +195,8 @@ impl Cluster {
 
     /// Returns a run, its reference and the records that are stored under its UID.
     pub async fn read_run(&self, name: &str) -> Result<(SoakRun, RunRef, Vec<StoredRecord>), ClusterError> {
-        let run = self.get_run(name).await?;
-        let uid = run.metadata.uid.clone().unwrap_or_default();
-        let run_ref = RunRef { name: name.to_owned(), namespace: self.namespace.clone(), uid, attempt: 0 };
-        let run = self.resolve_spec(run, &run_ref).await?;
+        let run = self.resolve_run(self.get_run(name).await?).await?;
+        let run_ref = RunRef { attempt: 0, ..self.run_ref(&run) };
         let mut records = ConfigMapStore::new(self.client.clone()).read(&run_ref).await?;
         if let Some(spec) = &run.spec.results.object_store {
             let stored = self.object_store(spec).await?.read(&run_ref).await?;
@@ -218,25 +205,32 @@ impl Cluster {
         Ok((run, run_ref, records))
     }
 
-    /// Returns a run with the spec that its template resolved to.
-    pub async fn resolve_run(&self, run: SoakRun) -> Result<SoakRun, ClusterError> {
-        let run_ref = RunRef {
-            name: run.name_any(),
-            namespace: self.namespace.clone(),
-            uid: run.uid().unwrap_or_default(),
-            attempt: 0,
-        };
-        self.resolve_spec(run, &run_ref).await
+    /// Returns the record of one section of the latest run attempt, or `None` if it does not exist.
+    pub async fn read_section(&self, run: &SoakRun, part: RecordPart) -> Result<Option<CycleRecord>, ClusterError> {
+        let run_ref = self.run_ref(run);
+        if let Some(spec) = &self.resolve_run(run.clone()).await?.spec.results.object_store
+            && let Some(record) = self.object_store(spec).await?.section_record(&run_ref, part).await?
+        {
+            return Ok(Some(record));
+        }
+        let stored = ConfigMapStore::new(self.client.clone()).get(&run_ref, part).await?;
+        Ok(stored.filter(|stored| stored.is_intact).and_then(|stored| stored.cycle().ok()))
+    }
+
+    /// Returns the reference to the latest attempt of a run.
+    pub fn run_ref(&self, run: &SoakRun) -> RunRef {
+        let attempt = run.status.as_ref().map_or(0, |status| status.attempt);
+        RunRef { name: run.name_any(), namespace: self.namespace.clone(), uid: run.uid().unwrap_or_default(), attempt }
     }
 
     /// Returns the run with the spec that its template resolved to. The template may name the object store and the phases.
     ///
     /// Tenants can write the ConfigMap of that spec, but not the run's status. The spec counts only if the status has its digest.
-    async fn resolve_spec(&self, mut run: SoakRun, run_ref: &RunRef) -> Result<SoakRun, ClusterError> {
+    pub async fn resolve_run(&self, mut run: SoakRun) -> Result<SoakRun, ClusterError> {
         if run.spec.template_ref.is_some()
             && let Some(status) = &run.status
         {
-            let run_ref = RunRef { attempt: status.attempt, ..run_ref.clone() };
+            let run_ref = self.run_ref(&run);
             let found = ImmutableConfigMap::resolved_spec(&run_ref).get(self.client.clone()).await?;
             let spec = found.and_then(|found| serde_json::from_str(&found.text).ok());
             if let Some(spec) = spec.filter(|spec| plan::digest(spec) == status.spec_digest) {
@@ -342,7 +336,6 @@ mod tests {
 
     use super::*;
     use soak_api::status::{PendingRecord, SoakRunStatus};
-    use soak_net::results::RecordPart;
 
     #[test]
     fn forged_config_map_does_not_hide_record_with_namespace_of_store() {
@@ -398,12 +391,12 @@ mod tests {
         });
         let cluster = Cluster::new(Client::new(service, "team"), "team");
         let run = serde_json::from_value(json!({
-            "apiVersion": "soak.dev/v1alpha1", "kind": "SoakRun", "metadata": {"name": "nightly"},
+            "apiVersion": "soak.dev/v1alpha1", "kind": "SoakRun", "metadata": {"name": "nightly", "uid": "u"},
             "spec": {"serviceAccountName": "soak", "templateRef": {"name": "t"}},
             "status": SoakRunStatus { attempt: 2, spec_digest: digest, ..SoakRunStatus::default() },
         }))
         .unwrap();
-        let run = cluster.resolve_spec(run, &RunRef { attempt: 0, ..run_ref }).await.unwrap();
+        let run = cluster.resolve_run(run).await.unwrap();
         assert_eq!(run.spec.results.object_store.map(|store| store.url).as_deref(), Some("s3://results/nightly"));
         assert_eq!(run.spec.phases.len(), 1, "`kubectl soak reproduce` looks for steps there");
     }

@@ -2,11 +2,13 @@
 
 use std::{ffi::OsString, time::Duration};
 
-use clap::{Arg, CommandFactory};
+use clap::{Arg, Command, CommandFactory};
 use clap_complete::engine::{ArgValueCandidates, CompletionCandidate, complete as complete_words};
+use k8s_openapi::api::core::v1::Namespace;
 use kube::{
     Api, ResourceExt,
     api::{ApiResource, DynamicObject, ListParams},
+    config::Kubeconfig,
 };
 
 use super::{Arguments, ClusterOptions, cluster::Cluster, get::clean};
@@ -31,16 +33,7 @@ pub fn complete(mut words: Vec<OsString>) -> String {
         words.push(OsString::new());
     }
     let options = cluster_options(&words);
-    let mut command = Arguments::command().mut_subcommands(|subcommand| {
-        subcommand.mut_args(|argument| match argument.get_id().as_str() {
-            "run" | "runs" | "before" | "after" | "baseline" => {
-                with_names(argument, ApiResource::erase::<SoakRun>(&()), &options)
-            }
-            "template" => with_names(argument, ApiResource::erase::<SoakTemplate>(&()), &options),
-            "schedule" => with_names(argument, ApiResource::erase::<SoakSchedule>(&()), &options),
-            _ => argument,
-        })
-    });
+    let mut command = with_candidates(Arguments::command(), &options);
     let index = words.len();
     let words = std::iter::once("kubectl-soak".into()).chain(words).collect();
     let directory = std::env::current_dir().ok();
@@ -58,12 +51,35 @@ pub fn complete(mut words: Vec<OsString>) -> String {
     text + if is_directory { NO_FILES_OR_SPACE } else { NO_FILES }
 }
 
+/// Adds the names of objects and contexts to the arguments of a command and its subcommands.
+fn with_candidates(command: Command, options: &ClusterOptions) -> Command {
+    let command = command.mut_args(|argument| match argument.get_id().as_str() {
+        "run" | "runs" | "before" | "after" | "baseline" => {
+            with_names(argument, ApiResource::erase::<SoakRun>(&()), options)
+        }
+        "template" => with_names(argument, ApiResource::erase::<SoakTemplate>(&()), options),
+        "schedule" => with_names(argument, ApiResource::erase::<SoakSchedule>(&()), options),
+        "namespace" => with_names(argument, ApiResource::erase::<Namespace>(&()), options),
+        "context" => {
+            let path = options.kubeconfig.clone();
+            argument.add(ArgValueCandidates::new(move || {
+                let kubeconfig = path.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from).unwrap_or_default();
+                kubeconfig.contexts.into_iter().map(|context| CompletionCandidate::new(context.name)).collect()
+            }))
+        }
+        _ => argument,
+    });
+    command.mut_subcommands(|subcommand| with_candidates(subcommand, options))
+}
+
 /// Returns the options that select the cluster. The other words can be incomplete, so they are not parsed.
 fn cluster_options(words: &[OsString]) -> ClusterOptions {
     let value = |names: &[&str]| {
         let words: Vec<_> = words.iter().map(|word| word.to_string_lossy()).collect();
         words.iter().enumerate().find_map(|(index, word)| {
             let joined = names.iter().find_map(|name| word.strip_prefix(name)?.strip_prefix('='));
+            let joined =
+                joined.or_else(|| word.strip_prefix("-n").filter(|rest| names.contains(&"-n") && !rest.is_empty()));
             let next = || words.get(index + 1).filter(|_| names.contains(&&**word)).map(|next| &**next);
             joined.or_else(next).map(str::to_owned)
         })
@@ -72,6 +88,7 @@ fn cluster_options(words: &[OsString]) -> ClusterOptions {
         kubeconfig: value(&["--kubeconfig"]).map(Into::into),
         context: value(&["--context"]),
         namespace: value(&["-n", "--namespace"]),
+        user: value(&["--as"]),
     }
 }
 
@@ -85,7 +102,9 @@ fn list_names(resource: &ApiResource, options: ClusterOptions) -> Vec<Completion
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return Vec::new() };
     let names = async {
         let cluster = Cluster::connect(options).await.ok()?;
-        let objects: Api<DynamicObject> = cluster.dynamic_api(resource);
+        let is_namespace = resource.kind == "Namespace";
+        let objects: Api<DynamicObject> =
+            if is_namespace { Api::all_with(cluster.client(), resource) } else { cluster.dynamic_api(resource) };
         objects.list_metadata(&ListParams::default()).await.ok()
     };
     let found = runtime.block_on(async { tokio::time::timeout(TIMEOUT, names).await }).ok().flatten();
@@ -119,5 +138,6 @@ mod tests {
         let options = cluster_options(&words);
         assert_eq!((options.namespace.as_deref(), options.context.as_deref()), (Some("team"), Some("test")));
         assert_eq!(options.kubeconfig, None);
+        assert_eq!(cluster_options(&["-nteam".into()]).namespace.as_deref(), Some("team"));
     }
 }

@@ -1,12 +1,72 @@
 //! Events of a run and of the objects that it has created.
 
-use std::process::ExitCode;
+use std::{collections::HashSet, process::ExitCode};
 
 use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::Event;
 
-use super::{CliError, Cluster, print, read_report_records, table::format_table, text::elapsed, warn};
-use soak_net::results::RunLog;
+use super::{CliError, Cluster, cluster, print, read_report_records, read_run, table::format_table, text::age, warn};
+use crate::report::RunRecords;
+use soak_api::{SoakRunStatus, records::RunRef};
+use soak_net::{clock, results::RunLog};
+use soak_plan::{StepKey, names::attempt_name};
+
+/// Maximum number of attempts of a step whose events are shown.
+const MAX_ATTEMPTS: usize = 100;
+
+/// Prints the events of a run, and of the objects of its steps, oldest first.
+pub(super) async fn print_events(cluster: &Cluster, name: &str) -> Result<ExitCode, CliError> {
+    let run = cluster.get_run(name).await?;
+    let records = match read_run(cluster, name, None).await {
+        Ok((_, records)) => records,
+        Err(CliError::NoRecords(_)) => RunRecords::default(),
+        Err(error) => {
+            warn(format_args!("warning: events of earlier steps are not shown: {error}"));
+            RunRecords::default()
+        }
+    };
+    let names = object_names(&cluster.run_ref(&run), &run.status.unwrap_or_default(), &records);
+    let mut events: Vec<Event> = cluster::list(&cluster.api(), "").await?;
+    events.retain(|event| {
+        let name = event.involved_object.name.as_deref().unwrap_or_default();
+        // The name of a Job's pod has a suffix.
+        let owner = name.rsplit_once('-').map_or(name, |(owner, _)| owner);
+        event.involved_object.uid == run.metadata.uid || names.contains(name) || names.contains(owner)
+    });
+    events.sort_by_key(last_seen);
+    print(&format(&events, clock::now()))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the names of the pods, Jobs and injections that the steps of a run attempt may have created. Most of them no longer exist.
+fn object_names(run: &RunRef, status: &SoakRunStatus, records: &RunRecords) -> HashSet<String> {
+    let mut names = HashSet::new();
+    let mut add = |section, cycle, phase: &str, step: &str, attempts: u32| {
+        // A forged record can have any number of attempts.
+        for attempt in (1..=attempts).rev().take(MAX_ATTEMPTS) {
+            let key =
+                StepKey { run_attempt: run.attempt, section, cycle, phase: phase.into(), step: step.into(), attempt };
+            names.insert(attempt_name(&run.name, &run.uid, &key));
+        }
+    };
+    for record in records.sections() {
+        for phase in &record.phases {
+            phase
+                .steps
+                .iter()
+                .for_each(|step| add(record.section, record.cycle, &phase.name, &step.name, step.attempts));
+        }
+    }
+    if let Some(section) = &status.current_section {
+        for phase in &section.phases {
+            phase
+                .steps
+                .iter()
+                .for_each(|step| add(section.section, section.cycle, &phase.name, &step.name, step.attempt));
+        }
+    }
+    names
+}
 
 /// Prints the run log of a run attempt.
 pub(super) async fn print_run_log(cluster: &Cluster, run: &str, attempt: Option<u32>) -> Result<ExitCode, CliError> {
@@ -25,7 +85,7 @@ pub(super) async fn print_run_log(cluster: &Cluster, run: &str, attempt: Option<
 }
 
 /// Returns the time at which an event last occurred.
-pub fn last_seen(event: &Event) -> Option<DateTime<Utc>> {
+fn last_seen(event: &Event) -> Option<DateTime<Utc>> {
     let series = event.series.as_ref().and_then(|series| series.last_observed_time.as_ref());
     let time = series.or(event.event_time.as_ref()).map(|time| time.0);
     let time = time.max(event.last_timestamp.as_ref().map(|time| time.0))?;
@@ -33,14 +93,14 @@ pub fn last_seen(event: &Event) -> Option<DateTime<Utc>> {
 }
 
 /// Returns a table of the events.
-pub fn format(events: &[Event], now: DateTime<Utc>) -> String {
+fn format(events: &[Event], now: DateTime<Utc>) -> String {
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
     let cells = |event: &Event| {
         let count = event.series.as_ref().and_then(|series| series.count).or(event.count).unwrap_or(1);
         let repeated = if count > 1 { format!(" (x{count})") } else { String::new() };
         let object = &event.involved_object;
         vec![
-            last_seen(event).map_or_else(|| "-".to_owned(), |time| format!("{}{repeated}", elapsed(time, now))),
+            last_seen(event).map_or_else(|| "-".to_owned(), |time| format!("{}{repeated}", age(time, now))),
             text(&event.type_),
             text(&event.reason),
             format!("{}/{}", text(&object.kind).to_lowercase(), text(&object.name)),
@@ -70,7 +130,14 @@ mod tests {
         }))
         .unwrap();
         let text = format(&[event], "2026-01-01T00:03:00Z".parse().unwrap());
-        let row = text.lines().nth(1).unwrap().split("   ").filter(|cell| !cell.is_empty()).collect::<Vec<_>>();
-        assert_eq!(row, ["2 min (x3)", "Warning", "CycleFailed", "soakrun/nightly", "timeout"]);
+        let row = text
+            .lines()
+            .nth(1)
+            .unwrap()
+            .split("   ")
+            .map(str::trim)
+            .filter(|cell| !cell.is_empty())
+            .collect::<Vec<_>>();
+        assert_eq!(row, ["2m (x3)", "Warning", "CycleFailed", "soakrun/nightly", "timeout"]);
     }
 }

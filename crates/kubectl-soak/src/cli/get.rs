@@ -1,34 +1,35 @@
 //! Lists of runs, and a view of one run.
 
-use std::{
-    fmt::Write,
-    io::{self, IsTerminal},
-    process::ExitCode,
-};
+use std::{collections::HashMap, fmt::Write, pin::pin, process::ExitCode};
 
 use anstyle::{AnsiColor, Style};
 use chrono::{DateTime, Utc};
 use clap::ValueEnum;
-use kube::ResourceExt;
+use futures::StreamExt;
+use kube::{
+    ResourceExt,
+    api::{ApiResource, DynamicObject, ListParams},
+    runtime::{WatchStreamExt, reflector, watcher},
+};
 use serde_json::{Value, json};
 
 use super::{
-    CliError, DataFormat, cluster, cluster::Cluster, print, print_data, print_raw, print_styled, table::format_table,
-    text::elapsed, wait, warn,
+    CliError, DataFormat, cluster,
+    cluster::Cluster,
+    print, print_data, print_streamed, print_styled,
+    screen::Screen,
+    table::format_table,
+    text::{age, elapsed},
+    wait, warn,
 };
 use crate::report::format;
 use soak_api::{
     FailureInjection, SoakRun, SoakRunStatus,
-    names::label,
+    names::{label, reason},
     status::{AlertState, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
     text::printable,
 };
 use soak_net::clock;
-
-/// Clears the terminal. Many terminals add its content to the scrollback.
-const CLEAR: &str = "\x1b[2J";
-/// Erases the previous view without adding it to the scrollback: first all from the second line, then the first line.
-const ERASE: &str = "\x1b[2H\x1b[J\x1b[H\x1b[K";
 
 /// Format of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -48,7 +49,7 @@ pub async fn list(
     format: Option<OutputFormat>,
 ) -> Result<ExitCode, CliError> {
     let runs = cluster::list(&cluster.raw_runs(all_namespaces), selector).await?;
-    let mut runs = runs.iter().map(serde_json::to_value).collect::<Result<Vec<Value>, _>>()?;
+    let runs = runs.into_iter().map(to_json).collect::<Result<Vec<Value>, _>>()?;
     let data = |runs: Vec<Value>| json!({"apiVersion": "v1", "kind": "List", "items": runs});
     match format {
         Some(OutputFormat::Json) => print_data(&data(runs), DataFormat::Json)?,
@@ -56,13 +57,47 @@ pub async fn list(
         Some(OutputFormat::Name) => print(&runs.iter().map(resource_name).collect::<String>())?,
         _ if runs.is_empty() && all_namespaces => warn(format_args!("No runs found")),
         _ if runs.is_empty() => warn(format_args!("No runs found in namespace {}", cluster.namespace())),
-        Some(OutputFormat::Wide) | None => {
-            // RFC 3339 times in UTC have the order of their text.
-            runs.sort_by_key(|run| run["metadata"]["creationTimestamp"].as_str().map(str::to_owned));
-            print(&format_list(&runs, all_namespaces, format.is_some(), clock::now()))?;
-        }
+        Some(OutputFormat::Wide) | None => print(&format_list(&runs, all_namespaces, format.is_some(), clock::now()))?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Shows a list of runs until the user stops the command.
+pub async fn watch_list(cluster: &Cluster, selector: &str, all_namespaces: bool) -> Result<ExitCode, CliError> {
+    let api = cluster.raw_runs(all_namespaces);
+    // The watch below retries all errors, also those of a wrong selector or missing permissions.
+    api.list_metadata(&ListParams::default().labels(selector).limit(1)).await.map_err(cluster::ClusterError::from)?;
+    let writer = reflector::store::Writer::new(ApiResource::erase::<SoakRun>(&()));
+    let (store, config) = (writer.as_reader(), watcher::Config::default().labels(selector));
+    let mut events = pin!(watcher(api, config).default_backoff().reflect(writer));
+    let (screen, mut versions, mut printed) = (Screen::open()?, HashMap::new(), HashMap::new());
+    loop {
+        if let Ok(Some(Err(error))) = tokio::time::timeout(wait::REFRESH_INTERVAL, events.next()).await {
+            warn(format_args!("warning: failed to watch the runs; retrying: {error}"));
+        }
+        let runs = store.state();
+        if let Some(screen) = &screen {
+            let runs = runs.iter().map(|run| serde_json::to_value(&**run)).collect::<Result<Vec<_>, _>>()?;
+            screen.show(&printable(&format_list(&runs, all_namespaces, false, clock::now())), false)?;
+            continue;
+        }
+        for run in runs {
+            if versions.insert(run.uid(), run.resource_version()) == Some(run.resource_version()) {
+                continue;
+            }
+            let progress = wait::progress(&serde_json::from_value(run.data["status"].clone()).unwrap_or_default());
+            let line = format!("{}/{}: {progress}\n", run.namespace().unwrap_or_default(), run.name_any());
+            if printed.insert(run.uid(), line.clone()).is_none_or(|previous| previous != line) {
+                print_streamed(&line)?;
+            }
+        }
+    }
+}
+
+/// Returns a run without its managed fields, as kubectl prints it.
+fn to_json(mut run: DynamicObject) -> serde_json::Result<Value> {
+    run.metadata.managed_fields = None;
+    serde_json::to_value(run)
 }
 
 fn resource_name(run: &Value) -> String {
@@ -87,13 +122,14 @@ fn format_list(runs: &[Value], all_namespaces: bool, is_wide: bool, now: DateTim
     ];
     let columns: Vec<_> = columns.into_iter().filter(|(_, _, is_shown)| *is_shown).collect();
     let cell = |run: &Value, name: &str, path: &str| match run.pointer(path) {
-        Some(Value::String(time)) if name == "AGE" => {
-            time.parse().map_or_else(|_| "-".into(), |time| elapsed(time, now))
-        }
+        Some(Value::String(time)) if name == "AGE" => time.parse().map_or_else(|_| "-".into(), |time| age(time, now)),
         Some(Value::String(text)) if !text.is_empty() => text.clone(),
         None | Some(Value::Null | Value::String(_)) => "-".to_owned(),
         Some(value) => value.to_string(),
     };
+    let mut runs = Vec::from_iter(runs);
+    // RFC 3339 times in UTC have the order of their text.
+    runs.sort_by_key(|&run| ["namespace", "creationTimestamp", "name"].map(|field| run["metadata"][field].as_str()));
     let rows: Vec<Vec<String>> =
         runs.iter().map(|run| columns.iter().map(|(name, path, _)| cell(run, name, path)).collect()).collect();
     format_table(&columns.iter().map(|(name, ..)| *name).collect::<Vec<_>>(), &rows)
@@ -107,10 +143,7 @@ pub async fn get(cluster: &Cluster, name: &str, format: Option<OutputFormat>) ->
         return Ok(ExitCode::SUCCESS);
     };
     let run = cluster.raw_runs(false).get_opt(name).await.map_err(cluster::ClusterError::from)?;
-    let mut run = serde_json::to_value(run.ok_or_else(|| cluster.not_found("soakruns", name))?)?;
-    if let Some(metadata) = run["metadata"].as_object_mut() {
-        metadata.remove("managedFields");
-    }
+    let run = to_json(run.ok_or_else(|| cluster.not_found("soakruns", name))?)?;
     match format {
         OutputFormat::Json => print_data(&run, DataFormat::Json)?,
         OutputFormat::Yaml => print_data(&run, DataFormat::Yaml)?,
@@ -122,22 +155,17 @@ pub async fn get(cluster: &Cluster, name: &str, format: Option<OutputFormat>) ->
 
 /// Shows one run until it has finished.
 pub async fn watch(cluster: &Cluster, name: &str) -> Result<ExitCode, CliError> {
-    let is_terminal = io::stdout().is_terminal();
-    let (mut printed, mut is_first) = (String::new(), true);
+    let (screen, mut printed) = (Screen::open()?, String::new());
     wait::follow(cluster, name, async |run| {
-        if is_terminal {
-            let view = Box::pin(view(cluster, run.clone())).await;
-            // Without colors, `print_styled` would remove the control sequence.
-            print_raw(if std::mem::take(&mut is_first) { CLEAR } else { "" })?;
-            print_raw(ERASE)?;
-            return print_styled(&view);
-        }
         let status = run.status.clone().unwrap_or_default();
+        if let Some(screen) = &screen {
+            return screen.show(&Box::pin(view(cluster, run.clone())).await, status.phase.is_final());
+        }
         let step =
             if status.current_step.is_empty() { String::new() } else { format!(", step {}", status.current_step) };
         let line = format!("{}{step}\n", wait::progress(&status));
         if line != printed {
-            print(&line)?;
+            print_streamed(&line)?;
             printed = line;
         }
         Ok(())
@@ -184,13 +212,13 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
         let is_active = injection.status.as_ref().is_none_or(|status| !status.phase.is_final());
         is_active || (cycle.is_some() && injection.labels().get(label::CYCLE) == cycle.as_ref())
     };
-    let alerts =
-        status.alerts.iter().flat_map(|alerts| &alerts.items).filter(|alert| alert.state != AlertState::Resolved);
+    let alerts = status.alerts.iter().flat_map(|alerts| &alerts.items);
+    let alerts = alerts.filter(|alert| status.phase.is_final() || alert.state != AlertState::Resolved);
     let alerts = alerts.map(|alert| Row {
         depth: 1,
         name: format!("{}/{}", alert.monitor, alert.alert),
         state: format!("{:?}", alert.state),
-        time: elapsed(alert.fired_at.unwrap_or(alert.since), now),
+        time: elapsed(alert.fired_at.unwrap_or(alert.since), alert.resolved_at.unwrap_or(now)),
         details: [&*alert.subject, &*alert.cause]
             .into_iter()
             .filter(|it| !it.is_empty())
@@ -234,7 +262,7 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
 }
 
 /// Returns the fields at the top of the view.
-fn summary(run: &SoakRun, status: &SoakRunStatus, now: DateTime<Utc>) -> [(&'static str, String); 9] {
+fn summary(run: &SoakRun, status: &SoakRunStatus, now: DateTime<Utc>) -> [(&'static str, String); 10] {
     let attempt = if status.attempt > 1 { format!(" (attempt {})", status.attempt) } else { String::new() };
     let counts = &status.cycles;
     let inconclusive =
@@ -247,7 +275,11 @@ fn summary(run: &SoakRun, status: &SoakRunStatus, now: DateTime<Utc>) -> [(&'sta
         ("Phase", format!("{}{attempt}", status.phase.as_str())),
         (
             "Message",
-            [&*status.reason, &*status.message].into_iter().filter(|it| !it.is_empty()).collect::<Vec<_>>().join(": "),
+            [&*status.reason, &*status.message]
+                .into_iter()
+                .filter(|it| !["", reason::RUNNING].contains(it))
+                .collect::<Vec<_>>()
+                .join(": "),
         ),
         (
             "Cycles",
@@ -257,12 +289,20 @@ fn summary(run: &SoakRun, status: &SoakRunStatus, now: DateTime<Utc>) -> [(&'sta
                 format!("{}, {} succeeded, {} failed{inconclusive}", status.progress, counts.succeeded, counts.failed)
             },
         ),
-        ("Success rate", status.success_rate.clone()),
+        ("Success rate", status.success_rate.replace(" (", " (confidence interval ")),
         ("Duration", status.started_at.map(|started| elapsed(started, end)).unwrap_or_default()),
         (
             "Remaining",
             remaining_seconds(run, status, now)
                 .map(|it| format!("about {}", format::duration(it.round())))
+                .unwrap_or_default(),
+        ),
+        (
+            "Next cycle",
+            status
+                .next_cycle_at
+                .filter(|at| *at > now)
+                .map(|at| format!("in {}", elapsed(now, at)))
                 .unwrap_or_default(),
         ),
         ("Roles", roles.collect::<Vec<_>>().join(", ")),
@@ -545,8 +585,8 @@ Injections
             text.lines().nth(line).unwrap().split("   ").map(str::trim).filter(|it| !it.is_empty()).collect::<Vec<_>>()
         };
         assert_eq!(cells(0), ["NAME", "PHASE", "CYCLES", "SUCCEEDED", "FAILED", "CURRENT STEP", "REASON", "AGE"]);
-        assert_eq!(cells(1), ["a", "Running", "1/2", "1", "0", "-", "-", "5 min"]);
-        assert_eq!(cells(2), ["new", "-", "-", "-", "-", "-", "-", "-"]);
+        assert_eq!(cells(2), ["a", "Running", "1/2", "1", "0", "-", "-", "5m"]);
+        assert_eq!(cells(1), ["new", "-", "-", "-", "-", "-", "-", "-"]);
         assert!(format_list(&[run], true, true, at(5, 0)).starts_with("NAMESPACE   NAME"));
     }
 

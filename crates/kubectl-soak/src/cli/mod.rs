@@ -4,6 +4,7 @@
 //! the fields that control a run.
 
 mod advice;
+mod arguments;
 mod cluster;
 mod complete;
 mod doctor;
@@ -13,6 +14,7 @@ mod logs;
 mod manifest;
 mod reproduce;
 mod schema;
+mod screen;
 mod start;
 mod table;
 mod text;
@@ -20,7 +22,6 @@ mod validate;
 mod wait;
 
 use std::{
-    ffi::OsString,
     fs,
     io::{self, ErrorKind, Write},
     path::{Path, PathBuf},
@@ -28,28 +29,16 @@ use std::{
 };
 
 use chrono::SecondsFormat;
-use clap::{Args, Parser, Subcommand, ValueEnum};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::report::{self, ReportError, RunRecords};
+pub use arguments::Arguments;
+use arguments::{Baseline, ClusterCommand, ClusterOptions, Command, DataFormat, DebugCommand, WaitOptions};
 use cluster::{Cluster, ClusterError};
 use manifest::ManifestError;
-use soak_api::{
-    Duration, SoakRun, SoakRunStatus,
-    names::reason,
-    records::{RunRef, SummaryRecord},
-    status::RunPhase,
-};
+use soak_api::{Duration, SoakRun, SoakRunStatus, names::reason, records::SummaryRecord, status::RunPhase};
 use soak_net::clock;
-
-const EXIT_CODES: &str = "Exit codes:
-  0  The command succeeded. If it waits for a run, the run has succeeded
-  1  The command failed, a file is invalid, doctor found a problem, or the condition of --exit-code is met
-  2  The arguments are invalid
-  3  The run failed: the system under test did not meet its criteria
-  4  The run ended without a verdict on the system: it was aborted, is inconclusive, could not start, or its environment failed
-  5  The run did not finish within --timeout";
 
 /// Exit code for a run that failed.
 const FAILED: u8 = 3;
@@ -65,301 +54,6 @@ const VERDICT_REASONS: [&str; 5] = [
     reason::DEADLINE_EXCEEDED,
     reason::CLEANUP_FAILED,
 ];
-
-/// Start, watch and control soak runs, and create reports on them.
-#[derive(Debug, Parser)]
-#[command(name = "kubectl soak", bin_name = "kubectl soak", version, after_help = EXIT_CODES)]
-pub struct Arguments {
-    #[command(subcommand)]
-    command: Command,
-    #[command(flatten)]
-    cluster: ClusterOptions,
-}
-
-/// Options that select the cluster and the namespace. They have the same names as in kubectl.
-#[derive(Clone, Debug, Args)]
-struct ClusterOptions {
-    /// Path of the kubeconfig file. Defaults to the file that kubectl uses.
-    #[arg(long, global = true, value_name = "FILE")]
-    kubeconfig: Option<PathBuf>,
-    /// Name of the kubeconfig context.
-    #[arg(long, global = true)]
-    context: Option<String>,
-    /// Namespace of the runs. Defaults to the namespace of the context.
-    #[arg(short, long, global = true)]
-    namespace: Option<String>,
-}
-
-/// Format of structured data.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum DataFormat {
-    Json,
-    Yaml,
-}
-
-#[derive(Debug, Subcommand)]
-enum Command {
-    #[command(flatten)]
-    Cluster(ClusterCommand),
-    /// Validate manifests of soak.dev without a cluster. To also check permissions and other objects, use `kubectl apply --dry-run=server`.
-    Validate {
-        /// YAML or JSON files, directories with such files, or - for standard input.
-        #[arg(required_unless_present = "filename")]
-        files: Vec<PathBuf>,
-        /// Same as FILES, as in kubectl.
-        #[arg(short, long, value_name = "FILE")]
-        filename: Vec<PathBuf>,
-        /// Also list the permissions that the service account needs for each step and fault.
-        #[arg(long)]
-        permissions: bool,
-        /// Format of the result. By default, each problem is one line.
-        #[arg(short, long, value_enum, value_name = "FORMAT")]
-        output: Option<DataFormat>,
-    },
-    /// Print the script with which kubectl completes commands, options and names. Save it as the executable file `kubectl_complete-soak` in a
-    /// directory of your PATH.
-    Completion,
-    /// Print the completions of the last word, in the format of Cobra.
-    #[command(name = "__complete", hide = true, disable_help_flag = true)]
-    Complete {
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-        words: Vec<OsString>,
-    },
-}
-
-/// Commands that need a cluster.
-#[derive(Debug, Subcommand)]
-enum ClusterCommand {
-    /// Start a run from a template or a file.
-    Run {
-        /// Name of the template.
-        #[arg(required_unless_present = "filename")]
-        template: Option<String>,
-        /// YAML or JSON file with the run, or - for standard input.
-        #[arg(short, long, value_name = "FILE", conflicts_with = "template")]
-        filename: Option<PathBuf>,
-        /// Parameter of the run. Can be repeated.
-        #[arg(long, value_name = "NAME=VALUE", value_parser = start::parse_parameter)]
-        set: Vec<(String, String)>,
-        /// Name of the run. Defaults to a generated name, or to that in the file.
-        #[arg(long)]
-        name: Option<String>,
-        /// Service account whose permissions the run uses. Defaults to that in the file, or to `default`.
-        #[arg(long, value_name = "NAME")]
-        service_account: Option<String>,
-        #[command(flatten)]
-        metadata: start::Metadata,
-        #[command(flatten)]
-        wait: WaitOptions,
-    },
-    /// List runs, or show one run with its phases, steps, injections and alerts.
-    Get {
-        /// Name of the run. By default, all runs of the namespace are listed.
-        run: Option<String>,
-        /// Update the view until the run has finished. If the output is not a terminal, print a line for each change.
-        #[arg(short, long, requires = "run", conflicts_with = "output")]
-        watch: bool,
-        /// Label selector of the runs.
-        #[arg(short = 'l', long, conflicts_with = "run")]
-        selector: Option<String>,
-        /// List the runs of all namespaces.
-        #[arg(short = 'A', long, conflicts_with = "run")]
-        all_namespaces: bool,
-        /// Format of the output.
-        #[arg(short, long, value_enum, value_name = "FORMAT")]
-        output: Option<get::OutputFormat>,
-    },
-    /// Wait until a run has finished, and print its progress. The exit code shows whether the run succeeded.
-    Wait {
-        /// Name of the run.
-        run: String,
-        /// Maximum time to wait, such as 12h. Unlimited by default.
-        #[arg(long)]
-        timeout: Option<Duration>,
-        /// Directory for a report on the finished run.
-        #[arg(long, value_name = "DIR")]
-        report: Option<PathBuf>,
-    },
-    /// Print the logs of steps. While a run is active, these are the logs of its running pods. Afterwards, they come from the records.
-    Logs {
-        /// Name of the run.
-        run: String,
-        /// Step as PHASE/STEP or PHASE/GROUP/MEMBER. Defaults to all steps.
-        step: Option<String>,
-        /// Print new lines until the run has finished.
-        #[arg(short, long, conflicts_with_all = ["failed", "cycle"])]
-        follow: bool,
-        /// Print the recorded logs of failed steps.
-        #[arg(long)]
-        failed: bool,
-        /// Print the recorded logs of this cycle.
-        #[arg(long)]
-        cycle: Option<u32>,
-    },
-    /// List the Kubernetes events of a run, and of its pods and injections, or print its run log.
-    Events {
-        /// Name of the run.
-        run: String,
-        /// Print the run log: one line of JSON for each start, end, fault, alert and sample in the records.
-        #[arg(long)]
-        json: bool,
-        /// Run attempt to read. Defaults to the latest.
-        #[arg(long, requires = "json")]
-        attempt: Option<u32>,
-    },
-    /// Find out why runs don't start: check the operator, permissions, nodes, quotas, webhooks, images and schedules.
-    Doctor {
-        /// Name of the run. By default, the active runs and the latest run of the namespace are checked.
-        run: Option<String>,
-        /// Format of the result. By default, each finding is one line.
-        #[arg(short, long, value_enum, value_name = "FORMAT")]
-        output: Option<DataFormat>,
-    },
-    /// Suspend a run. Running steps finish, but no new steps start.
-    Suspend {
-        /// Name of the run.
-        run: String,
-    },
-    /// Resume a run that a user or `holdOnFailure` has suspended.
-    Resume {
-        /// Name of the run.
-        run: String,
-    },
-    /// Stop a run. Its faults are reverted, and its cleanup runs.
-    Abort {
-        /// Name of the run.
-        run: String,
-    },
-    /// Start the next attempt of a run. An active attempt is aborted first.
-    Rerun {
-        /// Name of the run.
-        run: String,
-        #[command(flatten)]
-        wait: WaitOptions,
-    },
-    /// Create a run of a schedule now.
-    Trigger {
-        /// Name of the schedule.
-        schedule: String,
-        /// Name of the new run. Defaults to a generated name.
-        #[arg(long)]
-        name: Option<String>,
-        #[command(flatten)]
-        wait: WaitOptions,
-    },
-    /// Write a report on a run as HTML, Markdown, JSON, JUnit and CTRF.
-    Report {
-        /// Name of the run.
-        run: String,
-        #[command(flatten)]
-        baseline: Baseline,
-        /// Run attempt to read. Defaults to the latest.
-        #[arg(long)]
-        attempt: Option<u32>,
-        /// Directory for the files. It is created if it does not exist.
-        #[arg(short, long, value_name = "DIR", default_value = "soak-report")]
-        output: PathBuf,
-        /// Exit with code 1 if the run failed, was aborted or is inconclusive.
-        #[arg(long)]
-        exit_code: bool,
-    },
-    /// List the stored cycles of a run.
-    Cycles {
-        /// Name of the run.
-        run: String,
-        /// Run attempt to read. Defaults to the latest.
-        #[arg(long)]
-        attempt: Option<u32>,
-        /// Format of the complete records. By default, a table is printed.
-        #[arg(short, long, value_enum, value_name = "FORMAT")]
-        output: Option<DataFormat>,
-    },
-    /// Compare the metrics of two runs.
-    Compare {
-        /// Name of the earlier run.
-        before: String,
-        /// Name of the later run.
-        after: String,
-        /// Print JSON instead of a table.
-        #[arg(long)]
-        json: bool,
-        /// Exit with code 1 if a duration has increased.
-        #[arg(long)]
-        exit_code: bool,
-    },
-    /// Find the run in which a metric changed.
-    Trend {
-        /// Names of the runs. Required unless a selector is given.
-        #[arg(required_unless_present = "selector")]
-        runs: Vec<String>,
-        /// Label selector of the runs.
-        #[arg(short = 'l', long, conflicts_with = "runs")]
-        selector: Option<String>,
-        /// Print JSON instead of a table.
-        #[arg(long)]
-        json: bool,
-    },
-    /// Print the manifest of a run that repeats one step with its recorded inputs. To start it, pipe it to `kubectl create -f -`.
-    Reproduce {
-        /// Name of the run.
-        run: String,
-        /// Step as PHASE/STEP or PHASE/GROUP/MEMBER. For steps of the setup or the cleanup, use setup/STEP or cleanup/STEP without a
-        /// cycle.
-        step: String,
-        /// Number of the cycle.
-        #[arg(long)]
-        cycle: Option<u32>,
-        /// Run attempt to read. Defaults to the latest.
-        #[arg(long)]
-        attempt: Option<u32>,
-        /// Format of the manifest.
-        #[arg(short, long, value_enum, value_name = "FORMAT", default_value = "json")]
-        output: DataFormat,
-    },
-    /// Print internal data for troubleshooting.
-    #[command(subcommand)]
-    Debug(DebugCommand),
-}
-
-/// Options of commands that start a run.
-#[derive(Debug, Args)]
-struct WaitOptions {
-    /// Wait until the run has finished. The exit code shows whether it succeeded.
-    #[arg(long)]
-    wait: bool,
-    /// Maximum time to wait, such as 12h. Implies --wait.
-    #[arg(long)]
-    timeout: Option<Duration>,
-    /// Directory for a report on the finished run. Implies --wait.
-    #[arg(long, value_name = "DIR")]
-    report: Option<PathBuf>,
-    /// Format in which the run is printed. Can't be combined with --wait.
-    #[arg(short, long, value_enum, value_name = "FORMAT", conflicts_with_all = ["wait", "timeout", "report"])]
-    output: Option<get::OutputFormat>,
-}
-
-#[derive(Debug, Subcommand)]
-enum DebugCommand {
-    /// Print the internal state of a run, which `status.checkpoint` contains in a compressed form.
-    Checkpoint {
-        /// Name of the run.
-        run: String,
-    },
-}
-
-/// Runs with which a run is compared.
-#[derive(Debug, Args)]
-struct Baseline {
-    /// Name of the run to compare with.
-    #[arg(id = "baseline", long, value_name = "RUN", conflicts_with = "selector")]
-    run: Option<String>,
-    /// Label selector of the runs to compare with. The latest successful runs are combined.
-    #[arg(long = "baseline-selector", value_name = "SELECTOR")]
-    selector: Option<String>,
-    /// Number of runs to combine.
-    #[arg(long = "baseline-count", value_name = "N", default_value_t = 5, requires = "selector", value_parser = clap::value_parser!(u16).range(1..))]
-    last: u16,
-}
 
 /// Failure of a command.
 #[derive(Debug, thiserror::Error)]
@@ -388,6 +82,8 @@ enum CliError {
     NoStep(String),
     #[error("failed to write to standard output: {0}")]
     Output(#[source] io::Error),
+    #[error("the reader has closed the output")]
+    OutputClosed,
     #[error("failed to start the async runtime: {0}")]
     Runtime(#[source] std::io::Error),
     #[error("failed to write JSON: {0}")]
@@ -396,12 +92,13 @@ enum CliError {
     Yaml(#[from] serde_saphyr::SerializeError),
 }
 
-/// Runs a command and returns one of the [`EXIT_CODES`].
+/// Runs a command and returns one of the exit codes that the help lists.
 pub fn main(arguments: Arguments) -> ExitCode {
     // rustls requires an explicit choice if several TLS providers are linked.
     let _ = rustls::crypto::ring::default_provider().install_default();
     match run(arguments) {
         Ok(code) => code,
+        Err(CliError::OutputClosed) => ExitCode::SUCCESS,
         Err(error) => {
             warn(format_args!("error: {error}"));
             if matches!(error, CliError::NotFinished(_)) { ExitCode::from(TIMEOUT) } else { ExitCode::FAILURE }
@@ -412,6 +109,13 @@ pub fn main(arguments: Arguments) -> ExitCode {
 /// Writes a result. `println!` panics if its reader has closed the pipe, as `head` does.
 fn print(text: &str) -> Result<(), CliError> {
     print_to(&mut io::stdout().lock(), text)
+}
+
+/// Writes a part of an endless output. Unlike [`print`], ends the command if the reader has closed the pipe.
+fn print_streamed(text: &str) -> Result<(), CliError> {
+    write_all(&mut io::stdout().lock(), &soak_api::text::printable(text)).map_err(|error| {
+        if error.kind() == ErrorKind::BrokenPipe { CliError::OutputClosed } else { CliError::Output(error) }
+    })
 }
 
 /// Writes text with colors, unless the output is not a terminal or `NO_COLOR` is set. The caller has escaped everything else.
@@ -473,37 +177,35 @@ fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
 
 async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<ExitCode, CliError> {
     match command {
-        ClusterCommand::Run { template, filename, set, name, service_account, metadata, wait } => {
+        ClusterCommand::Run { template, filename, set, name, service_account, dry_run, metadata, wait } => {
             let manifest = match filename {
                 Some(path) => start::from_file(&path)?,
                 None => start::from_template(&template.unwrap_or_default()),
             };
             let manifest = metadata.add_to(start::customize(manifest, name, service_account, &set));
             let cluster = cluster.with_namespace_of(&manifest);
+            start::check_template(&cluster, &manifest).await?;
+            if dry_run {
+                let is_json = wait.output == Some(get::OutputFormat::Json);
+                print_data(&manifest, if is_json { DataFormat::Json } else { DataFormat::Yaml })?;
+                return Ok(ExitCode::SUCCESS);
+            }
             let name = cluster.create_run(manifest).await?;
             started(&cluster, &name, "created", wait).await
         }
-        ClusterCommand::Get { run: Some(run), watch: true, .. } => Box::pin(get::watch(cluster, &run)).await,
-        ClusterCommand::Get { run: Some(run), output, .. } => Box::pin(get::get(cluster, &run, output)).await,
-        ClusterCommand::Get { selector, all_namespaces, output, .. } => {
-            get::list(cluster, &selector.unwrap_or_default(), all_namespaces, output).await
+        ClusterCommand::Get { run, watch, selector, all_namespaces, output } => {
+            let selector = selector.unwrap_or_default();
+            match (run, watch) {
+                (Some(run), true) => Box::pin(get::watch(cluster, &run)).await,
+                (Some(run), false) => Box::pin(get::get(cluster, &run, output)).await,
+                (None, true) => get::watch_list(cluster, &selector, all_namespaces).await,
+                (None, false) => get::list(cluster, &selector, all_namespaces, output).await,
+            }
         }
         ClusterCommand::Wait { run, timeout, report } => wait_for_verdict(cluster, &run, timeout, report).await,
-        ClusterCommand::Logs { run, step, follow, failed, cycle } => {
-            let step = step.as_deref();
-            if follow {
-                logs::follow(cluster, &run, step).await?;
-            } else if failed || cycle.is_some() || !logs::print_running(cluster, &run, step).await? {
-                let records = read_records(cluster, &run, None).await?;
-                print(&logs::format_recorded(&records, step, failed, cycle).map_err(CliError::NoRecords)?)?;
-            }
-            Ok(ExitCode::SUCCESS)
-        }
+        ClusterCommand::Logs(options) => Box::pin(logs::print_logs(cluster, &options)).await,
         ClusterCommand::Events { run, json: true, attempt } => events::print_run_log(cluster, &run, attempt).await,
-        ClusterCommand::Events { run, .. } => {
-            print(&events::format(&cluster.events(&run).await?, clock::now()))?;
-            Ok(ExitCode::SUCCESS)
-        }
+        ClusterCommand::Events { run, .. } => Box::pin(events::print_events(cluster, &run)).await,
         ClusterCommand::Doctor { run, output } => Box::pin(doctor::doctor(cluster, run.as_deref(), output)).await,
         ClusterCommand::Suspend { run } => control(cluster, &run, json!({"suspend": true}), "suspended").await,
         ClusterCommand::Resume { run } => {
@@ -576,6 +278,12 @@ async fn read_summaries(
     if let Some(selector) = selector {
         let found = cluster.list_runs(&selector).await?;
         runs = found.iter().filter_map(|run| run.metadata.name.clone()).collect();
+        if runs.is_empty() {
+            let namespace = cluster.namespace();
+            return Err(CliError::NoRecords(format!(
+                "no run in namespace {namespace} matches the selector {selector}"
+            )));
+        }
     }
     let mut summaries = Vec::new();
     for run in &runs {
@@ -785,24 +493,17 @@ async fn read_report_records(cluster: &Cluster, name: &str, attempt: Option<u32>
         records => return records,
     };
     let run = cluster.get_run(name).await?;
-    let status = run.status.unwrap_or_default();
+    let status = run.status.clone().unwrap_or_default();
     if !status.phase.is_final() || attempt.is_some_and(|attempt| attempt != status.attempt) {
         return Err(error);
     }
-    let run = RunRef {
-        name: name.to_owned(),
-        namespace: cluster.namespace().to_owned(),
-        uid: run.metadata.uid.unwrap_or_default(),
-        attempt: status.attempt,
-    };
-    let mut records = RunRecords { run, ..RunRecords::default() };
+    let mut records = RunRecords { run: cluster.run_ref(&run), ..RunRecords::default() };
     records.summary = Some(report::partial_summary(&records, &status));
     Ok(records)
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
     use http::{Request, Response};
     use kube::{Client, client::Body};
     use serde_json::json;
@@ -917,22 +618,5 @@ mod tests {
             error.to_string(),
             "user alice cannot get soakruns.soak.dev in namespace team; grant this permission with a Role"
         );
-    }
-
-    #[test]
-    fn command_line_definition_is_valid() {
-        Arguments::command().debug_assert();
-        let parsed =
-            Arguments::try_parse_from(["kubectl-soak", "report", "a", "-n", "team", "--baseline", "b"]).unwrap();
-        assert_eq!(parsed.cluster.namespace.as_deref(), Some("team"), "cluster options can follow the subcommand");
-        assert!(Arguments::try_parse_from(["kubectl-soak", "compare", "a"]).is_err(), "two runs are required");
-        assert!(Arguments::try_parse_from(["kubectl-soak", "trend"]).is_err(), "runs or a selector are required");
-        assert!(Arguments::try_parse_from(["kubectl-soak", "trend", "-l", "schedule=nightly"]).is_ok());
-        assert!(Arguments::try_parse_from(["kubectl-soak", "run"]).is_err(), "a template or a file is required");
-        assert!(Arguments::try_parse_from(["kubectl-soak", "run", "-f", "-", "--set", "a=b", "--wait"]).is_ok());
-        assert!(Arguments::try_parse_from(["kubectl-soak", "validate", "-f", "-"]).is_ok());
-        assert!(Arguments::try_parse_from(["kubectl-soak", "get", "--watch"]).is_err(), "only one run can be watched");
-        let both = ["kubectl-soak", "report", "a", "--baseline", "b", "--baseline-selector", "x=y"];
-        assert!(Arguments::try_parse_from(both).is_err(), "the options exclude each other");
     }
 }

@@ -4,7 +4,8 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::{CliError, manifest};
+use super::{CliError, cluster::Cluster, manifest};
+use soak_api::SoakTemplate;
 
 /// Options that add metadata to a run.
 #[derive(Debug, clap::Args)]
@@ -48,6 +49,20 @@ pub fn from_template(template: &str) -> Value {
         "metadata": {"generateName": format!("{template}-")},
         "spec": {"templateRef": {"name": template}, "serviceAccountName": "default"},
     })
+}
+
+/// Checks that the template of a run exists. The operator would wait for it for minutes. Users don't need the permission to read it.
+pub async fn check_template(cluster: &Cluster, run: &Value) -> Result<(), CliError> {
+    let Some(name) = run["spec"]["templateRef"]["name"].as_str() else { return Ok(()) };
+    if !name.contains('/') && !matches!(cluster.api::<SoakTemplate>().get_metadata_opt(name).await, Ok(None)) {
+        return Ok(());
+    }
+    let hint = if Path::new(name).is_file() {
+        format!("; to start the run in this file, use -f {name}")
+    } else {
+        String::new()
+    };
+    Err(CliError::InvalidRun(format!("{}{hint}", cluster.not_found("soaktemplates", name))))
 }
 
 /// Returns the run in a file, which must be the only object.

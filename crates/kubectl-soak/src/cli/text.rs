@@ -14,6 +14,16 @@ pub(super) fn elapsed(from: DateTime<Utc>, to: DateTime<Utc>) -> String {
     format::duration((to - from).as_seconds_f64().round().max(0.0))
 }
 
+/// Returns the age of an object as one word, like kubectl.
+pub(super) fn age(since: DateTime<Utc>, now: DateTime<Utc>) -> String {
+    match (now - since).num_seconds().max(0) {
+        seconds @ ..120 => format!("{seconds}s"),
+        seconds @ ..10_800 => format!("{}m", seconds / 60),
+        seconds @ ..172_800 => format!("{}h", seconds / 3_600),
+        seconds => format!("{}d", seconds / 86_400),
+    }
+}
+
 /// Returns a table of the compared metrics and a one-sentence summary.
 pub(super) fn format_comparison(rows: &[ComparisonReport]) -> String {
     if rows.is_empty() {

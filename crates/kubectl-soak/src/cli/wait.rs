@@ -1,15 +1,19 @@
 //! Waiting for the end of a run.
 
-use std::{pin::pin, time::Duration};
+use std::{collections::BTreeSet, pin::pin, time::Duration};
 
 use futures::StreamExt;
 use kube::runtime::{WatchStreamExt, watcher};
 
 use super::{CliError, cluster::Cluster, print, warn};
-use soak_api::{SoakRun, SoakRunStatus, names::reason, status::RunPhase};
+use soak_api::{
+    SoakRun, SoakRunStatus,
+    names::reason,
+    status::{AlertState, RunPhase},
+};
 
 /// Time after which the caller is called again although the run has not changed, because remaining times have.
-const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
+pub const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Waits until a run has finished, and prints a line for each change of its progress. Returns the final status.
 pub async fn wait(cluster: &Cluster, name: &str, timeout: Option<Duration>) -> Result<SoakRunStatus, CliError> {
@@ -49,12 +53,13 @@ pub async fn follow(
             }
             Err(_) => {}
         }
-        show(&run).await?;
+        let finished = run.status.as_ref().filter(|status| status.phase.is_final());
         // After a change of `rerunToken`, the status shows the previous run attempt for a moment.
-        if let Some(status) = &run.status
-            && status.phase.is_final()
-            && status.rerun_token == run.spec.rerun_token
-        {
+        if finished.is_some_and(|status| status.rerun_token != run.spec.rerun_token) {
+            continue;
+        }
+        show(&run).await?;
+        if let Some(status) = finished {
             return Ok(status.clone());
         }
     }
@@ -69,8 +74,17 @@ pub fn progress(status: &SoakRunStatus) -> String {
     let is_waiting = matches!(phase, RunPhase::Pending | RunPhase::Validating)
         || [reason::SUSPENDED, reason::HELD_ON_FAILURE].contains(&cause.as_str());
     let explains = phase.is_final() || (is_waiting && !message.is_empty());
-    let detail = if explains { format!(": {cause}: {message}") } else { String::new() };
-    format!("{}{cycles}{detail}", phase.as_str())
+    let last_cycle = status.recent_cycles.last().filter(|cycle| !cycle.reason.is_empty());
+    let detail = match (&status.termination, last_cycle) {
+        _ if explains => format!(": {cause}: {message}"),
+        (Some(termination), _) => format!(": finishing: {}", termination.reason),
+        (None, Some(cycle)) => format!(": cycle {}: {}", cycle.number, cycle.reason),
+        (None, None) => String::new(),
+    };
+    let firing = status.alerts.iter().flat_map(|alerts| &alerts.items).filter(|it| it.state == AlertState::Firing);
+    let firing: BTreeSet<String> =
+        firing.map(|alert| format!(", alert {}/{} fires", alert.monitor, alert.alert)).collect();
+    format!("{}{cycles}{}{}", phase.as_str(), String::from_iter(firing), detail.replace('\n', " "))
 }
 
 #[cfg(test)]
@@ -114,5 +128,17 @@ mod tests {
         let cluster = cluster(&[status("Succeeded", "1"), status("Running", "2"), status("Failed", "2")]);
         let status = wait(&cluster, "nightly", Some(Duration::from_secs(20))).await.unwrap();
         assert_eq!(progress(&status), "Failed, 1/1 cycles, 0 failed: : ");
+    }
+
+    #[tokio::test]
+    async fn verdict_of_previous_run_attempt_is_not_shown() {
+        let status = |phase: &str, token: &str| json!({"phase": phase, "rerunToken": token});
+        let (cluster, mut shown) = (cluster(&[status("Failed", "1"), status("Succeeded", "2")]), Vec::new());
+        let show = async |run: &SoakRun| {
+            shown.extend(run.status.as_ref().map(|status| status.phase));
+            Ok(())
+        };
+        follow(&cluster, "nightly", show).await.unwrap();
+        assert_eq!(shown, [RunPhase::Succeeded]);
     }
 }

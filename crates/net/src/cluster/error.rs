@@ -251,13 +251,15 @@ fn describe_denial(text: &str) -> Option<String> {
     let verb = text_between(text, " cannot ", " ")?;
     let resource = text_between(text, "resource \"", "\"")?;
     let group = text_between(text, "API group \"", "\"").unwrap_or_default();
-    let place = text_between(text, "in the namespace \"", "\"")
-        .map_or_else(|| "in the whole cluster".to_owned(), |namespace| format!("in namespace {namespace}"));
+    let (place, role) = match text_between(text, "in the namespace \"", "\"") {
+        Some(namespace) => (format!("in namespace {namespace}"), "Role"),
+        None => ("in the whole cluster".to_owned(), "ClusterRole"),
+    };
     let account = user
         .strip_prefix("system:serviceaccount:")
         .map_or_else(|| format!("user {user}"), |rest| format!("service account {}", rest.replacen(':', "/", 1)));
     let resource = if group.is_empty() { resource.to_owned() } else { format!("{resource}.{group}") };
-    Some(format!("{account} cannot {verb} {resource} {place}; grant this permission with a Role"))
+    Some(format!("{account} cannot {verb} {resource} {place}; grant this permission with a {role}"))
 }
 
 fn text_between<'a>(text: &'a str, before: &str, after: &str) -> Option<&'a str> {
