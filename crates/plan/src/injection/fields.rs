@@ -70,6 +70,8 @@ const MAX_JOURNAL_FIELDS: usize = 512;
 const MAX_SEGMENTS: usize = 32;
 /// Maximum number of fields of the patched object.
 const MAX_FIELDS: usize = 20_000;
+/// Maximum number of values in a list from which the changes of a fault and of another client are separated. This takes quadratic time.
+const MAX_MERGED_VALUES: usize = 2_000;
 /// Maximum total length of the paths of these fields in bytes.
 const MAX_PATH_BYTES: usize = 4 << 20;
 /// Maximum length of one of these paths in bytes. Each patched field below it has a copy.
@@ -139,7 +141,8 @@ pub fn journal_fields(before: &Value, after: &Value, touched: &[String]) -> Vec<
 }
 
 /// Fields, each with another field of the same object that the API server sets or removes with it.
-const DEPENDENT_FIELDS: [(&str, &str); 4] = [
+const DEPENDENT_FIELDS: [(&str, &str); 5] = [
+    ("externalTrafficPolicy", "healthCheckNodePort"),
     ("serviceAccountName", "serviceAccount"),
     ("serviceAccount", "serviceAccountName"),
     ("type", "rollingUpdate"),
@@ -323,16 +326,54 @@ pub fn is_adopted(changes: &[FieldChange], object: &Value) -> bool {
 }
 
 /// Returns whether a fault remains after [`revert_operations`], because another client has renamed a list item with the fault, or changed
-/// a part of an item that the fault has added.
+/// a list so that the operator can't find the place of the fault.
 ///
 /// The client could also have replaced the item by another one with the same value. The operator must not change such an item (S7).
 pub fn is_left_behind(change: &FieldChange, object: &Value) -> bool {
     if resolve_path(&change.path, object).is_none() {
         return count_items_with_fault(change, object) > change.similar_items.map_or(0, NonZeroUsize::get);
     }
-    let values = [change.before.as_ref(), change.after.as_ref(), value_at(&change.path, object)];
-    let [before, after, now] = values.map(|value| value.unwrap_or(&Value::Null));
-    has_remaining_item(before, after, now)
+    let (before, after, now) = (change.before.as_ref(), change.after.as_ref(), value_at(&change.path, object));
+    let reverted = revert_value(before, after, now, &mut false);
+    let [before, after, now, reverted] = [before, after, now, reverted.as_ref()].map(|it| it.unwrap_or(&Value::Null));
+    if [before, after, now].into_iter().any(|value| count_values(value) > MAX_MERGED_VALUES) {
+        return reverted != before;
+    }
+    has_remaining_item(before, after, now) || has_remaining_value(before, after, reverted)
+}
+
+/// Returns whether a reverted list without names still has a value that only the fault has set, or lacks the items that it has removed.
+/// This doesn't depend on how the revert has matched the items.
+fn has_remaining_value(before: &Value, after: &Value, reverted: &Value) -> bool {
+    let [before, after, reverted] = [before, after, reverted].map(|it| it.as_array().map_or(&[][..], Vec::as_slice));
+    if has_unique_keys(before, "name") && has_unique_keys(after, "name") {
+        return false;
+    }
+    let [old, new, kept] = [before, after, reverted].map(|items| {
+        let mut found = BTreeSet::new();
+        for item in items {
+            collect_values(item, "", &mut found);
+        }
+        found
+    });
+    let is_missing =
+        |(_, item): &(usize, &Value)| !reverted.iter().any(|it| includes(it, item) || is_same_option(it, item));
+    let removed = subtract(before, after);
+    // A list without any of the remaining items was replaced by its client.
+    let has_gap = subtract(after, before).is_empty()
+        && !removed.is_empty()
+        && removed.iter().all(is_missing)
+        && after.iter().any(|item| reverted.contains(item));
+    has_gap || new.difference(&old).any(|value| kept.contains(value))
+}
+
+/// Collects all strings, numbers and booleans of a value, each with the name of its field.
+fn collect_values<'a>(value: &'a Value, name: &'a str, found: &mut BTreeSet<(&'a str, String)>) {
+    match value {
+        Value::Object(fields) => fields.iter().for_each(|(name, field)| collect_values(field, name, found)),
+        Value::Array(items) => items.iter().for_each(|item| collect_values(item, name, found)),
+        value => _ = found.insert((name, value.to_string())),
+    }
 }
 
 /// Returns the number of fields with the value of the fault whose paths differ from that of `change` only in the names of items.
@@ -431,10 +472,22 @@ const ITEM_KEYS: [&str; 10] =
 /// Reverts a fault in a list that another client has changed as well. The client may have moved items. They are identified by a key, or by
 /// their values if no key is unique.
 fn revert_items(before: &[Value], after: &[Value], now: &[Value], overwritten: &mut bool) -> Vec<Value> {
+    if [before, after, now].into_iter().any(|items| items.iter().map(count_values).sum::<usize>() > MAX_MERGED_VALUES) {
+        *overwritten = true;
+        return now.to_vec();
+    }
     let is_key = |key: &&str| [before, after, now].into_iter().all(|items| has_unique_keys(items, key));
     match ITEM_KEYS.into_iter().find(is_key) {
         Some(key) => revert_keyed_items(key, before, after, now, overwritten),
         None => revert_values(before, after, now, overwritten),
+    }
+}
+
+fn count_values(value: &Value) -> usize {
+    1 + match value {
+        Value::Object(fields) => fields.values().map(count_values).sum(),
+        Value::Array(items) => items.iter().map(count_values).sum(),
+        _ => 0,
     }
 }
 
@@ -497,6 +550,7 @@ fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: 
         }
         items
     };
+    let is_in_place = is_edited_in_place(before, after, now);
     if before.len() == after.len() {
         // The fault has changed items, so each one is restored where it is now.
         for ((index, new), (_, old)) in added.iter().zip(removed) {
@@ -505,16 +559,30 @@ fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: 
             {
                 items[index] = old.clone();
             } else if new.is_object()
-                && let Some(item) = items.iter_mut().find(|item| *item != old && includes(item, new))
+                && let Some(at) = (items.iter().position(|item| item != old && includes(item, new)))
+                    .or_else(|| is_in_place.then_some(*index))
             {
-                // The client has added fields to the item.
-                *item = revert_value(Some(old), Some(new), Some(item), overwritten).unwrap_or_default();
+                // The client has changed other fields of the item.
+                items[at] = revert_value(Some(old), Some(new), Some(&items[at]), overwritten).unwrap_or_default();
             } else {
                 let is_extended = old.is_object() && items.iter().any(|item| includes(item, old));
                 *overwritten |= !is_extended && is_missing(&items, old);
             }
         }
         return remove_added(items);
+    }
+    if added.is_empty() && has_replaced_option(&removed, before, now) {
+        *overwritten = true;
+        return items;
+    }
+    if added.is_empty() && is_in_place {
+        // Each remaining item of `before` gets the value that it has now.
+        let mut edits = after.iter().zip(now).peekable();
+        let restored = before.iter().map(|old| edits.next_if(|(kept, _)| *kept == old).map_or(old, |(_, new)| new));
+        let restored = restored.cloned().collect();
+        if edits.peek().is_none() {
+            return restored;
+        }
     }
     let mut remaining = after.iter();
     let has_all = if added.is_empty() {
@@ -538,6 +606,45 @@ fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: 
         }
     }
     items
+}
+
+/// Returns whether a client has changed items of a list without adding, removing or moving any.
+fn is_edited_in_place(before: &[Value], after: &[Value], now: &[Value]) -> bool {
+    let pairs = || after.iter().zip(now);
+    let has_same_field = |old: &Value, new: &Value| {
+        old.as_object()
+            .into_iter()
+            .flatten()
+            .any(|(name, field)| new[name] == *field || is_similar_list(field, &new[name]))
+    };
+    after.len() == now.len()
+        && pairs().all(|(old, new)| old == new || !(before.contains(new) || after.contains(new)))
+        && pairs().any(|(old, new)| old == new || is_same_option(old, new) || has_same_field(old, new))
+}
+
+fn is_similar_list(old: &Value, new: &Value) -> bool {
+    old.as_array().zip(new.as_array()).is_some_and(|(old, new)| is_edited_in_place(&[], old, new))
+}
+
+/// Returns whether two arguments set the same option, as `--level=info` and `--level=debug` do.
+fn is_same_option(one: &Value, other: &Value) -> bool {
+    let [one, other] = [one, other].map(|argument| Some(argument.as_str()?.split_once('=')?.0));
+    one.is_some() && one == other
+}
+
+/// Returns whether a client has set an option that the fault has removed, but with another value. Restoring the old value would leave an
+/// option with two values.
+fn has_replaced_option(removed: &[(usize, &Value)], before: &[Value], now: &[Value]) -> bool {
+    let is_name = |argument: &Value| argument.as_str().is_some_and(|it| it.starts_with('-'));
+    let new_items: Vec<_> = now.iter().filter(|item| !before.contains(item)).collect();
+    // The name of an option can be a separate argument.
+    let new_pairs: Vec<_> = now.windows(2).filter(|pair| !before.windows(2).any(|old| old == *pair)).collect();
+    let has_new_value = |pair: &[(usize, &Value)]| {
+        let [(first, name), (second, value)] = *pair else { return false };
+        first + 1 == second && is_name(name) && !is_name(value) && new_pairs.iter().any(|new| new[0] == *name)
+    };
+    removed.windows(2).any(has_new_value)
+        || removed.iter().any(|(_, old)| new_items.iter().any(|new| is_same_option(new, old)))
 }
 
 /// Inserts an item of `before` again, next to its former neighbors that still exist.

@@ -407,3 +407,48 @@ fn directive_of_strategic_patch_affects_its_whole_object() {
         assert_eq!(merge_patch_paths(&json!({"selector": patch})), ["/selector"]);
     }
 }
+
+#[test]
+fn fault_in_list_without_keys_is_reverted_or_left_behind() {
+    let arguments = |text: &str| text.split(' ').collect::<Value>();
+    let rules = |text: &str| {
+        let rule = |(verb, resource)| json!({"apiGroups": [""], "resources": [resource], "verbs": [verb]});
+        text.split(' ').filter_map(|it| it.split_once(':')).map(rule).collect::<Value>()
+    };
+    let ingress = |text: &str| {
+        let (port, protocol) = text.split_once('/').unwrap();
+        json!([{"ports": [{"port": port, "protocol": protocol}]}])
+    };
+    let check = |list: &dyn Fn(&str) -> Value, [before, after, now]: [&str; 3], expected: Option<&str>| {
+        let object = |text| json!({"items": list(text)});
+        let (changes, mut found) = (journal_fields(&object(before), &object(after), &all_paths()), object(now));
+        apply(&revert_operations(&changes, &found), &mut found);
+        assert_eq!(revert_operations(&changes, &found), [] as [Value; 0], "{now}");
+        assert_eq!(is_left_behind(&changes[0], &found), expected.is_none(), "{now}: {found}");
+        assert!(expected.is_none_or(|expected| found == object(expected)), "{now}: {found}");
+    };
+    // The client changes another item than the fault.
+    check(&arguments, ["--log=info --db=a", "--log=info", "--log=debug"], Some("--log=debug --db=a"));
+    check(&arguments, ["--log info --db a", "--log info", "--log debug"], Some("--log debug --db a"));
+    check(&arguments, ["--log info --db a", "--log info", "--log debug -v"], None);
+    check(&rules, ["get:pods get:jobs", "get:pods", "list:pods"], Some("list:pods get:jobs"));
+    // The client sets the removed option itself.
+    check(&arguments, ["-a 1 -b 1", "-a 1", "-a 1 -b 2"], Some("-a 1 -b 2"));
+    check(&arguments, ["-v --db=a", "-v", "-v --db=b"], Some("-v --db=b"));
+    // The client changes another field of the item.
+    check(&rules, ["get:pods", "get:jobs", "list:jobs"], Some("list:pods"));
+    check(&rules, ["get:pods", "get:pods get:secrets", "get:pods list:secrets"], None);
+    check(&rules, ["get:pods", "get:pods get:secrets", "get:pods get:jobs"], Some("get:pods get:jobs"));
+    check(&ingress, ["80/TCP", "81/TCP", "81/UDP"], None);
+    check(&arguments, ["serve", "sleep 9", "sleep 10"], None);
+}
+
+/// The API server of a tenant can return lists that would take an hour to merge.
+#[test]
+fn fault_in_very_long_list_of_other_client_is_left_behind() {
+    let object = |length: usize| json!({"items": (0..length).collect::<Value>()});
+    let changes = differences(&object(1), &object(2), &all_paths());
+    assert_eq!(revert_operations(&changes, &object(MAX_MERGED_VALUES)).len(), 1);
+    assert_eq!(revert_operations(&changes, &object(MAX_MERGED_VALUES + 1)), [] as [Value; 0]);
+    assert!(is_left_behind(&changes[0], &object(MAX_MERGED_VALUES + 1)));
+}
