@@ -67,7 +67,7 @@ impl CheckSamples {
         let (start, from) = (period.0.timestamp_millis(), period.1.timestamp_millis());
         let merge = |samples: &mut Samples, new: &Series| {
             // A time interval that starts before the first cycle can have samples of the setup, when the system may not run yet.
-            let first_end = start.saturating_add_unsigned(observation.interval_milliseconds);
+            let first_end = start.saturating_add_unsigned(new.width().min(observation.interval_milliseconds));
             samples.series.merge_range(new, from.max(first_end - 1), until);
         };
         let needs_samples = check.statistic != Statistic::FailureRate;

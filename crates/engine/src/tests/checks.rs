@@ -197,6 +197,17 @@ fn monitor_samples_count_once_and_exclude_setup() {
 }
 
 #[test]
+fn failure_rate_includes_start_of_first_cycle() {
+    let source = json!({"http": {"url": "http://shop"}, "interval": "7s"});
+    let rate = json!({"metric": "monitors.m", "statistic": "FailureRate", "max": "0%"});
+    let response = |at| {
+        let value = json!({"status": if at == 10 { 503 } else { 200 }});
+        Some(vec![Subject { name: String::new(), sample: Some(1.0), value }])
+    };
+    expect(&monitored(source, rate, response), RunPhase::Failed, "is 1 % (");
+}
+
+#[test]
 fn leak_of_one_pod_fails_run() {
     let pod = |name: &str, memory: u32| Subject {
         name: name.into(),

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{MonitorPlan, PodSeries, Source, usage};
 use crate::expr::{Expression, Scope};
 use soak_analysis::{Series, Sketch};
-use soak_api::{status::PodUsage, text};
+use soak_api::{monitor::AlertPolicy, status::PodUsage, text};
 
 /// Maximum number of subjects (objects, pods or time series) per monitor.
 pub const MAX_SUBJECTS: usize = 200;
@@ -67,7 +67,8 @@ pub struct SubjectEvaluation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MonitorError(pub String);
 
-/// Evaluates the rules of a monitor. `scope` contains `run` and `params`. A condition on a missing field is not met.
+/// Evaluates the rules of a monitor. `scope` contains `run` and `params`. A condition on a missing field is not met. If the verdict
+/// depends on the condition, this is also an error, because the name of the field can be misspelled.
 ///
 /// # Errors
 ///
@@ -90,9 +91,11 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
     let Subject { name, sample, value } = subject;
     let name = shorten_name(name);
     let usage = matches!(plan.source, Source::PodUsage(_)).then(|| usage::samples(&name, &value));
+    let exists = !value.is_null();
     let mut scope = scope.clone().with(plan.source.variable(), value);
     scope.set("value", sample.map_or(Value::Null, Value::from));
-    let value = plan.value.as_ref().map_or(Ok(sample), |expression| evaluate_value(expression, &scope));
+    let mut missing_value = None;
+    let value = plan.value.as_ref().map_or(Ok(sample), |it| evaluate_value(it, &scope, &mut missing_value));
     let (sample, mut error) = match value {
         Ok(sample) => (sample, None),
         Err(error) => (None, Some(error)),
@@ -107,6 +110,7 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
             failed_rules.push(index);
             continue;
         }
+        let decides = exists && (plan.is_checked || rule.policy != AlertPolicy::Record);
         match when.evaluate(&scope) {
             Ok(true) => {
                 let prefix = sample.map_or_else(String::new, |sample| format!("value {sample}: "));
@@ -117,9 +121,11 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
                 matched_rules.push((index, text::cut(&cause, MAX_CAUSE_BYTES)));
             }
             Ok(false) => {}
-            Err(error) if error.is_missing() => {}
             // Without a sample, conditions on `value` are not met.
-            Err(_) if sample.is_none() && needs_value() => {}
+            Err(_) if sample.is_none() && needs_value() => error = error.or(missing_value.clone().filter(|_| decides)),
+            Err(problem) if problem.is_missing() => {
+                error = error.or_else(|| decides.then(|| format!("alert {}: {problem}", rule.name)));
+            }
             Err(problem) => {
                 failed_rules.push(index);
                 error.get_or_insert_with(|| format!("alert {}: {problem}", rule.name));
@@ -139,8 +145,8 @@ fn shorten_name(name: String) -> String {
     text::cut(&name, MAX_NAME_BYTES - DIGITS) + &digest[digest.len() - DIGITS..]
 }
 
-/// Returns the sample of a subject, or `None` if the subject has no such value.
-fn evaluate_value(expression: &Expression, scope: &Scope) -> Result<Option<f64>, String> {
+/// Returns the sample of a subject, or `None` if the subject has no such value. Sets `missing` if the expression reads a missing field.
+fn evaluate_value(expression: &Expression, scope: &Scope, missing: &mut Option<String>) -> Result<Option<f64>, String> {
     match expression.evaluate(scope) {
         Ok(Value::Bool(is_true)) => Ok(Some(f64::from(u8::from(is_true)))),
         Ok(Value::Null) => Ok(None),
@@ -149,7 +155,10 @@ fn evaluate_value(expression: &Expression, scope: &Scope) -> Result<Option<f64>,
             Some(number) => Ok(Some(number)),
             None => Err(format!("value: expected a number, got {}", text::cut(&value.to_string(), 64))),
         },
-        Err(error) if error.is_missing() => Ok(None),
+        Err(error) if error.is_missing() => {
+            *missing = Some(format!("value: {error}"));
+            Ok(None)
+        }
         Err(error) => Err(format!("value: {error}")),
     }
 }
@@ -194,18 +203,19 @@ impl MonitorObservation {
     /// Creates the state of a monitor that has not been evaluated.
     pub fn new(plan: &MonitorPlan, now: DateTime<Utc>) -> Self {
         let width = u64::try_from(plan.interval.as_chrono().num_milliseconds()).unwrap_or(1);
-        let series = Series::new(MAX_BUCKETS, width);
+        // Exact times show whether an evaluation was part of the setup or of the first cycle.
+        let evaluations = Series::new(MAX_BUCKETS, 1);
         Self {
             watched_since: now,
             error: None,
             active_conditions: BTreeMap::new(),
             failed_conditions: None,
-            failures: series.clone(),
-            sampled_failures: series.clone(),
+            failures: evaluations.clone(),
+            sampled_failures: evaluations,
             sketches: Vec::new(),
             interval_milliseconds: width,
             is_checked: plan.is_checked,
-            series,
+            series: Series::new(MAX_BUCKETS, width),
             pods: PodSeries::new(MAX_POD_BUCKETS, width),
             is_new: true,
         }
@@ -367,5 +377,24 @@ mod tests {
             let evaluation = evaluate(&plan, &Scope::new(), vec![subject]).unwrap().remove(0);
             assert_eq!((evaluation.sample, evaluation.matched_rules.len()), (None, 1), "{value}");
         }
+    }
+
+    #[test]
+    fn missing_field_fails_monitor_that_decides_verdict() {
+        let error = |value: &str, when: &str, policy: &str, object: Value| {
+            let resource = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "x"});
+            let alerts = json!([{"name": "A", "when": when, "policy": policy}]);
+            let monitor = json!({"name": "m", "resource": resource, "value": value, "alerts": alerts});
+            let plan = super::super::parse(&[serde_json::from_value(monitor).unwrap()]).unwrap().remove(0);
+            let subject = Subject { name: String::new(), sample: None, value: object };
+            evaluate(&plan, &Scope::new(), vec![subject]).unwrap().remove(0).error
+        };
+        let object = || json!({"status": {}});
+        for (value, when) in [("object.status.ready", "value < 1"), ("1", "object.status.ready < 1")] {
+            assert!(error(value, when, "FailCycle", object()).is_some_and(|it| it.contains("ready")), "{when}");
+            assert_eq!(error(value, when, "Record", object()), None);
+            assert_eq!(error(value, when, "FailCycle", Value::Null), None, "the object does not exist");
+        }
+        assert_eq!(error("object.status.ready", "value == null || value < 1", "FailCycle", object()), None);
     }
 }
