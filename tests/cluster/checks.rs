@@ -87,3 +87,40 @@ async fn cycle_whose_fault_had_no_effect_is_inconclusive() {
     own.delete().await;
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn harmless_patch_and_misspelled_object_are_no_effect() {
+    let namespace = create_namespace("effect").await;
+    let rule = |group: &str, resource: &str| json!({"apiGroups": [group], "resources": [resource], "verbs": ["*"]});
+    namespace.allow("faults", json!([rule("soak.dev", "failureinjections"), rule("apps", "deployments")])).await;
+    let (labels, containers) = (json!({"app": "web"}), json!([{"name": "web", "image": "localhost/pause:1"}]));
+    let template = json!({"metadata": {"labels": labels}, "spec": {"containers": containers}});
+    let spec = json!({"replicas": 0, "selector": {"matchLabels": labels}, "template": template});
+    namespace
+        .apply(json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": spec}))
+        .await;
+    let own = Namespace::create("effect-operator").await;
+    let _operator = Operator::start_in_namespace(&namespace, &own.name, &["--injection-namespace-label="]);
+    let run = |name: &str| {
+        let deployment = |name: &str| json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": name});
+        let ready =
+            json!({"name": "ready", "wait": {"objectRef": deployment("web"), "successCondition": "ready(object)"}});
+        let effect = json!({"objectRef": deployment(name), "successCondition": "!ready(object)"});
+        let patch = json!({"patch": {"spec": {"revisionHistoryLimit": 3}}});
+        let template = json!({"target": deployment("web"), "patch": patch, "duration": "1s", "effect": effect});
+        let steps = json!([ready, {"name": "patch", "inject": {"template": template}}]);
+        json!({"cycles": 8, "phases": [{"name": "work", "steps": steps}]})
+    };
+    namespace.create_run("harmless", run("web")).await;
+    let status = namespace.wait_until_finished("harmless").await.status.unwrap();
+    assert!(
+        status.recent_cycles.iter().all(|it| it.reason.starts_with(reason::NO_EFFECT)),
+        "{:?}",
+        status.recent_cycles
+    );
+    namespace.create_run("misspelled", run("wep")).await;
+    let names_object = |run: &soak_api::SoakRun| run.status.iter().any(|it| it.message.contains("wep does not exist"));
+    namespace.wait_until("misspelled", "named the missing object", names_object).await;
+    own.delete().await;
+    namespace.delete().await;
+}

@@ -166,7 +166,7 @@ pub async fn find_targets(ctx: &FaultContext<'_>) -> TargetSearch {
             Err(error) => return error.into(),
         },
     };
-    if let Err(error) = recovery::check_permissions(ctx).await {
+    if let Err(error) = recovery::check_objects(ctx).await {
         return error.into();
     }
     let entries = each_fault!(&plan.fault, fault => fault.entries(ctx, &targets).await);

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use chrono::{DateTime, Utc};
+use kube::api::ListParams;
 use serde_json::Value;
 
 use super::{
@@ -50,11 +51,32 @@ async fn resolve(ctx: &FaultContext<'_>, resource: &ResourceRef) -> Result<Objec
     ctx.resolve(&reference).await
 }
 
-/// Checks the permissions to read the objects that show the effect and the recovery. Without them, every system would count as not recovered.
-pub(super) async fn check_permissions(ctx: &FaultContext<'_>) -> Result<(), InjectionError> {
+/// Checks that the objects that show the effect and the recovery can be read. Otherwise, every system would count as not recovered.
+pub(super) async fn check_objects(ctx: &FaultContext<'_>) -> Result<(), InjectionError> {
     let Some(plan) = ctx.plan else { return Ok(()) };
     check_access(ctx, plan.effect.as_ref(), "spec.effect").await?;
-    check_access(ctx, plan.recovery.as_ref(), "spec.recovery").await
+    check_access(ctx, plan.recovery.as_ref(), "spec.recovery").await?;
+    check_effect_object(ctx, plan.effect.as_ref()).await
+}
+
+/// Checks that the effect is not true only because its object is missing, for example because the name is misspelled.
+async fn check_effect_object(ctx: &FaultContext<'_>, effect: Option<&SystemState>) -> Result<(), InjectionError> {
+    let Some((resource, condition)) = effect.and_then(|effect| effect.object_condition.as_ref()) else { return Ok(()) };
+    if condition.evaluate(&Scope::new().with("object", Value::Null)) != Ok(true) {
+        return Ok(());
+    }
+    let Ok(target) = resolve(ctx, resource).await else { return Ok(()) };
+    let named = ListParams::default().fields(&format!("metadata.name={}", target.name));
+    if !target.api().list_metadata(&named).await.map_err(ApiFailure::from)?.items.is_empty() {
+        return Ok(());
+    }
+    Err(InjectionError::Temporary {
+        reason: reason::NOT_FOUND.into(),
+        message: format!(
+            "spec.effect.objectRef: {} does not exist, so the condition is true without the fault",
+            target.display_name()
+        ),
+    })
 }
 
 async fn check_access(ctx: &FaultContext<'_>, state: Option<&SystemState>, field: &str) -> Result<(), InjectionError> {
@@ -143,6 +165,10 @@ async fn check_conditions(
             Lookup::Present(object) => serde_json::to_value(&*object).unwrap_or_default(),
             Lookup::Failed { message, .. } => return Err(message),
         };
+        // A patch makes an object not ready until its controller has seen it. That is not an effect on the system.
+        if absence == Absence::IsEvaluated && condition.source().contains("ready(") && is_unobserved(&object) {
+            return Ok(None);
+        }
         scope.set("object", object);
         match condition.evaluate(&scope) {
             Ok(true) => {}
@@ -158,4 +184,10 @@ async fn check_conditions(
         }
     }
     Ok(Some(()))
+}
+
+/// Returns whether the status of an object describes an earlier spec.
+fn is_unobserved(object: &Value) -> bool {
+    let observed = object["status"]["observedGeneration"].as_i64();
+    observed.is_some_and(|observed| Some(observed) < object["metadata"]["generation"].as_i64())
 }
