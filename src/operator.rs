@@ -297,6 +297,7 @@ pub fn main(mut options: Options) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+    keep_workers_awake(runtime.handle().clone());
     // The main thread would otherwise poll this future itself instead of the worker threads.
     let result = runtime
         .block_on(async { tokio::spawn(run(options)).await.unwrap_or_else(|error| Err(StartError::Panic(error))) });
@@ -309,6 +310,18 @@ pub fn main(mut options: Options) -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// Wakes an idle worker thread several times per second. If the worker that watches sockets and timers starts a long task, tokio wakes no
+/// other one, so one tenant could stop all reverts and the probes.
+fn keep_workers_awake(runtime: Handle) {
+    const INTERVAL: Duration = Duration::from_millis(250);
+    thread::spawn(move || {
+        loop {
+            thread::sleep(INTERVAL);
+            runtime.spawn(async {});
+        }
+    });
 }
 
 /// Runs the command `abort-all`. An empty namespace stands for all namespaces.
@@ -535,6 +548,22 @@ mod tests {
             other.abort();
         });
         assert!(turns.load(Ordering::SeqCst) > 0, "the expression blocked the only worker thread");
+    }
+
+    #[test]
+    fn long_task_of_idle_operator_does_not_stop_timers() {
+        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+        keep_workers_awake(runtime.handle().clone());
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let long = runtime.spawn(async move {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            receiver.recv_timeout(Duration::from_secs(30))
+        });
+        runtime.spawn(async move {
+            tokio::time::sleep(Duration::from_millis(600)).await;
+            sender.send(())
+        });
+        assert_eq!(runtime.block_on(long).unwrap(), Ok(()));
     }
 
     /// The calling thread would keep the finished part of the manifest while it waits for the next expression.

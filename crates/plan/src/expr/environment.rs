@@ -12,17 +12,9 @@ use cel::{
     },
     extensions,
 };
-use regex::{Regex, RegexBuilder};
-use regex_syntax::hir::{Hir, HirKind};
 
-use super::{MAX_OUTPUT_BYTES, meter, output::to_json, quantity, readiness::is_ready};
+use super::{MAX_OUTPUT_BYTES, meter, output::to_json, pattern::Pattern, quantity, readiness::is_ready};
 
-/// Maximum memory of a compiled regular expression in bytes.
-const REGEX_BYTES: usize = 256 * 1024;
-/// Maximum length of a regular expression in bytes. Each class such as `\w` takes kilobytes before [`REGEX_BYTES`] applies.
-const MAX_PATTERN_BYTES: usize = 1_024;
-/// Number of states of a regular expression with which a search costs as much as reading the string once.
-const STATES_PER_READ: usize = 4;
 /// Maximum length of the string that `indexOf` and `lastIndexOf` search for. They compare it at every position.
 const MAX_NEEDLE_BYTES: usize = 256;
 
@@ -163,55 +155,6 @@ fn split<'b, 'v>(arguments: Arguments<'b, 'v>) -> FunctionResult<'b, 'v> {
         rest = end.map(|end| &text[end + separator.len()..]);
     }
     Ok(CowVal::owned(CelList::from(parts)))
-}
-
-/// Compiled regular expression.
-struct Pattern {
-    regex: Regex,
-    states: usize,
-}
-
-impl Pattern {
-    fn compile(function: &str, pattern: &str) -> Result<Self, ExecutionError> {
-        if pattern.len() > MAX_PATTERN_BYTES {
-            return Err(function_error(function, format!("the pattern must have at most {MAX_PATTERN_BYTES} bytes")));
-        }
-        meter::spend(meter::REGEX_COST)?;
-        let regex = RegexBuilder::new(pattern).size_limit(REGEX_BYTES).dfa_size_limit(REGEX_BYTES).build();
-        let regex = regex.map_err(|error| {
-            let (pattern, error) = (super::error::Quoted::new(pattern), error.to_string());
-            let problem = last_line(&error);
-            function_error(function, format!("`{pattern}` is not a valid regular expression (RE2 syntax): {problem}"))
-        })?;
-        Ok(Self { regex, states: regex_syntax::parse(pattern).map_or(usize::MAX, |tree| count_states(&tree)) })
-    }
-
-    /// Charges for a search in a string of this length. In the worst case, the search visits each state for each byte.
-    fn charge(&self, bytes: usize) -> Result<&Regex, ExecutionError> {
-        meter::spend_bytes(bytes.saturating_mul(self.states.div_ceil(STATES_PER_READ)))?;
-        Ok(&self.regex)
-    }
-}
-
-/// Estimates the number of states of a regular expression. `a{100}` has as many states as 100 letters.
-fn count_states(tree: &Hir) -> usize {
-    match tree.kind() {
-        HirKind::Empty | HirKind::Class(_) | HirKind::Look(_) => 1,
-        HirKind::Literal(literal) => literal.0.len(),
-        HirKind::Capture(group) => count_states(&group.sub).saturating_add(1),
-        HirKind::Repetition(repetition) => {
-            let copies = repetition.max.unwrap_or(repetition.min).max(1) as usize;
-            count_states(&repetition.sub).saturating_mul(copies).saturating_add(1)
-        }
-        HirKind::Concat(parts) | HirKind::Alternation(parts) => {
-            parts.iter().map(count_states).fold(0, usize::saturating_add)
-        }
-    }
-}
-
-/// Returns the last line of an error of the regex crate, which describes the problem. The lines before it show the pattern.
-fn last_line(text: &str) -> &str {
-    text.lines().last().unwrap_or_default().trim_start_matches("error: ")
 }
 
 fn matches<'b, 'v>(arguments: Arguments<'b, 'v>) -> FunctionResult<'b, 'v> {

@@ -16,6 +16,7 @@ mod explain;
 mod functions;
 mod meter;
 mod output;
+mod pattern;
 mod program;
 mod quantity;
 mod readiness;

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use sha2::{Digest, Sha256};
 
 use super::super::{
-    expr::{Condition, Template, VariableNames},
+    expr::{Condition, MAX_TOTAL_SOURCE_BYTES, Template, VariableNames, blocking::run_blocking},
     plan::{PlanError, RESPONSE_FIELDS, check_field},
 };
 use soak_api::{
@@ -16,6 +16,8 @@ use soak_api::{
     step::ResourceRef,
 };
 
+/// Maximum length of the fields with expressions that are parsed without another thread, in bytes.
+const MAX_QUICK_BYTES: usize = 4_096;
 const DEFAULT_STARTING_DEADLINE: Duration = Duration::from_secs(5 * 60);
 const DEFAULT_EFFECT_TIMEOUT: Duration = Duration::from_secs(30);
 const DEFAULT_RECOVERY_TIMEOUT: Duration = Duration::from_secs(5 * 60);
@@ -104,6 +106,21 @@ impl InjectionPlan {
     ///
     /// Returns the first invalid field.
     pub fn parse(spec: &FailureInjectionSpec, seed: &str) -> Result<Self, PlanError> {
+        let targets = spec.alternatives.iter().map(|it| it.target.as_ref().or(spec.target.as_ref()));
+        let parts = (&spec.target, targets.collect::<Vec<_>>(), &spec.effect, &spec.recovery);
+        match serde_json::to_vec(&parts).map_or(0, |text| text.len()) {
+            ..=MAX_QUICK_BYTES => Self::parse_fields(spec, seed),
+            bytes if bytes <= MAX_TOTAL_SOURCE_BYTES => run_blocking(|| Self::parse_fields(spec, seed)),
+            bytes => Err(PlanError::new(
+                "spec",
+                format!(
+                    "target, effect, recovery and the targets of all alternatives must have at most {MAX_TOTAL_SOURCE_BYTES} bytes together, but have {bytes}"
+                ),
+            )),
+        }
+    }
+
+    fn parse_fields(spec: &FailureInjectionSpec, seed: &str) -> Result<Self, PlanError> {
         // The pattern has all fields, so that a new field of the spec doesn't compile until it is handled here.
         let FailureInjectionSpec {
             service_account_name: _,
@@ -316,7 +333,23 @@ pub fn choose(seed: &str, mut names: Vec<String>, count: usize) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+
+    /// Each reconcile parses the spec.
+    #[test]
+    fn total_length_of_expressions_is_limited() {
+        let parse = |alternatives: usize| {
+            let alternative = |number| json!({"name": format!("a{number}"), "podKill": {}});
+            let target = json!({"selector": {}, "filter": format!("'{}' != ''", "a".repeat(4_080))});
+            let alternatives: Vec<_> = (0..alternatives).map(alternative).collect();
+            let spec = json!({"serviceAccountName": "soak", "target": target, "alternatives": alternatives});
+            InjectionPlan::parse(&serde_json::from_value(spec).unwrap(), "").map(drop).map_err(|it| it.to_string())
+        };
+        assert_eq!(parse(2), Ok(()));
+        assert!(parse(16).unwrap_err().contains("at most 65536 bytes"));
+    }
 
     #[test]
     fn target_count_is_rounded_up_and_limited() {

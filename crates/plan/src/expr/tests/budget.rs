@@ -30,6 +30,7 @@ fn expensive_expression_exceeds_budget() {
         ("text.matches('a[a,]{2000}b')", "regular expression with many states"),
         ("text.find('a[a,]{2000}b') == ''", "first match of a regular expression with many states"),
         ("text.findAll('a[a,]{2000}b') == []", "regular expression with many states and no match"),
+        (&format!(r"''.matches(r'(?i)(?:{}){{0}}')", r"\p{Any}".repeat(140)), "large classes that ignore case"),
         ("list.all(a, list.sum() > a)", "sum in a loop"),
         ("list.all(a, list.max() >= a)", "largest value in a loop"),
         ("list.all(a, list.min() <= a)", "smallest value in a loop"),
@@ -119,6 +120,7 @@ fn common_expressions_fit_budget() {
         "object.items.all(pod, object.items.size() > pod.status.restarts)",
         "object.items.all(pod, '' != log)",
         "log.findAll(',').size() == 1000",
+        r"'Pod-1'.matches(r'(?i)^[\w.-]+$')",
         "!log.matches('(?m)^(ERROR|FATAL) [0-9]{4}-[0-9]{2}-[0-9]{2} .*connection (refused|reset by peer)$')",
         "log.replace(',', ';').size() == 101000",
     ] {
