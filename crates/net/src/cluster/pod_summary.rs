@@ -4,7 +4,7 @@ use std::{fmt, marker::PhantomData};
 
 use chrono::{DateTime, TimeDelta, Utc};
 use k8s_openapi::{
-    api::core::v1::{ContainerState as FullState, Pod, PodCondition as FullCondition},
+    api::core::v1::Pod,
     apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference, Time},
 };
 use kube::Resource;
@@ -237,16 +237,45 @@ where
     deserializer.deserialize_any(First(PhantomData))
 }
 
+/// Status of a pod. Its times are strings, because the API server accepts times that can't be parsed, which would interrupt the watch.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct WatchedPodStatus {
-    conditions: Option<Vec<FullCondition>>,
+    conditions: Option<Vec<WatchedCondition>>,
     container_statuses: Option<Vec<WatchedContainerStatus>>,
     pub(super) init_container_statuses: Option<Vec<WatchedContainerStatus>>,
     message: Option<String>,
     phase: Option<String>,
     reason: Option<String>,
-    pub start_time: Option<Time>,
+    pub start_time: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+struct WatchedCondition {
+    #[serde(rename = "type")]
+    type_: String,
+    status: String,
+    reason: Option<String>,
+    message: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+struct WatchedState {
+    running: Option<StateDetails>,
+    terminated: Option<StateDetails>,
+    waiting: Option<StateDetails>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct StateDetails {
+    exit_code: i32,
+    reason: Option<String>,
+    message: Option<String>,
+    started_at: Option<String>,
+    finished_at: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -257,7 +286,7 @@ pub(super) struct WatchedContainerStatus {
     image_id: String,
     ready: Option<bool>,
     restart_count: i32,
-    state: Option<FullState>,
+    state: Option<WatchedState>,
 }
 
 /// Returns the run that controls a pod. The label of the pod must name the same run. On another cluster, only the label and annotations
@@ -337,7 +366,7 @@ impl PodSummary {
             reason: truncate(status.reason, MAX_TEXT),
             message: truncate(status.message, MAX_TEXT),
             created_at: metadata.creation_timestamp.as_ref().and_then(convert_time),
-            started_at: status.start_time.as_ref().and_then(convert_time),
+            started_at: status.start_time.as_deref().and_then(parse_time),
             deletion_grace_seconds: metadata.deletion_grace_period_seconds.map(limit),
             deletion_timestamp: metadata.deletion_timestamp.as_ref().and_then(convert_time),
             termination_grace_seconds: spec.termination_grace_period_seconds.map_or(30, limit),
@@ -417,17 +446,17 @@ fn parse_step_attempt(labels: &Map, annotations: &Map) -> Option<StepAttemptKey>
 }
 
 fn summarize_container(status: WatchedContainerStatus, sidecar: bool) -> ContainerSummary {
-    let FullState { running, terminated, waiting } = status.state.unwrap_or_default();
+    let WatchedState { running, terminated, waiting } = status.state.unwrap_or_default();
     let state = if let Some(terminated) = terminated {
         ContainerState::Terminated {
             exit_code: terminated.exit_code,
             reason: truncate(terminated.reason, MAX_TEXT),
             message: truncate(terminated.message, MAX_TERMINATION_MESSAGE),
-            started_at: terminated.started_at.as_ref().and_then(convert_time),
-            finished_at: terminated.finished_at.as_ref().and_then(convert_time),
+            started_at: terminated.started_at.as_deref().and_then(parse_time),
+            finished_at: terminated.finished_at.as_deref().and_then(parse_time),
         }
     } else if let Some(running) = running {
-        ContainerState::Running { since: running.started_at.as_ref().and_then(convert_time) }
+        ContainerState::Running { since: running.started_at.as_deref().and_then(parse_time) }
     } else {
         let waiting = waiting.unwrap_or_default();
         ContainerState::Waiting {
@@ -484,6 +513,10 @@ pub fn convert_time(time: &Time) -> Option<DateTime<Utc>> {
         .filter(|time| time.timestamp() > 0)
 }
 
+fn parse_time(text: &str) -> Option<DateTime<Utc>> {
+    convert_time(&Time(text.parse().ok()?))
+}
+
 fn truncate(text: Option<String>, limit: usize) -> String {
     let mut text = text.unwrap_or_default();
     if text.len() > limit {
@@ -523,5 +556,15 @@ mod tests {
         assert!(args[0].len() <= MAX_COMMAND && args[0].ends_with("secret-value\n…"), "{args:?}");
         let many = MainContainer { args: Some(vec![String::new(); 1_000_000]), ..MainContainer::default() };
         assert!(summarize_command(many, None).args.len() <= MAX_COMMAND / 16);
+    }
+
+    #[test]
+    fn time_in_status_does_not_interrupt_watch() {
+        let time = "9999-12-31T23:59:59Z";
+        let state = json!({"running": {"startedAt": time}, "terminated": {"startedAt": time, "finishedAt": time}});
+        let condition = json!({"type": "Ready", "status": "True", "lastProbeTime": time, "lastTransitionTime": time});
+        let status = json!({"startTime": time, "conditions": [condition], "containerStatuses": [{"state": state}]});
+        assert!(serde_json::from_value::<WatchedPod>(json!({"status": status})).is_ok());
+        assert_eq!(parse_time(time), None);
     }
 }
