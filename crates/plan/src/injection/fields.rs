@@ -387,7 +387,13 @@ fn count_items_with_fault(change: &FieldChange, object: &Value) -> usize {
             values.into_iter().map(|parent| parent?.get(&name)).collect()
         };
     }
-    values.into_iter().filter(|now| has_fault(change.before.as_ref(), change.after.as_ref(), *now)).count()
+    let (before, after) = (change.before.as_ref(), change.after.as_ref());
+    // Each item takes a merge, so the limit applies to all of them together.
+    let is_large = values.len() * before.into_iter().chain(after).map(count_values).sum::<usize>() > MAX_MERGED_VALUES;
+    values
+        .into_iter()
+        .filter(|now| if is_large { *now == after && after != before } else { has_fault(before, after, *now) })
+        .count()
 }
 
 /// Returns whether a value that the fault has changed as a whole still contains a list item with the fault.
