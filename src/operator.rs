@@ -312,8 +312,8 @@ pub fn main(mut options: Options) -> ExitCode {
     }
 }
 
-/// Wakes an idle worker thread several times per second. If the worker that watches sockets and timers starts a long task, tokio wakes no
-/// other one, so one tenant could stop all reverts and the probes.
+/// Wakes an idle worker thread several times per second. If the worker that polls sockets and timers starts a long task, tokio does not
+/// wake another worker. One tenant could then block all reverts and the health probes.
 fn keep_workers_awake(runtime: Handle) {
     const INTERVAL: Duration = Duration::from_millis(250);
     thread::spawn(move || {
@@ -551,7 +551,7 @@ mod tests {
     }
 
     #[test]
-    fn long_task_of_idle_operator_does_not_stop_timers() {
+    fn timers_fire_while_long_task_blocks_worker() {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
         keep_workers_awake(runtime.handle().clone());
         let (sender, receiver) = std::sync::mpsc::channel();

@@ -125,7 +125,7 @@ fn container_that_is_not_an_object_is_rejected() {
 }
 
 #[test]
-fn pod_does_not_respond_to_patch_in_place_of_api_server() {
+fn patch_of_proxy_subresource_is_rejected() {
     let patch =
         json!({"objectRef": {"apiVersion": "v1", "kind": "Pod", "name": "a"}, "subresource": "proxy", "patch": {}});
     let forged = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "resourceVersion": "99999"}});

@@ -20,7 +20,7 @@ const SECRETS: [(&str, &str); 8] = [
     ("Slack credential", r"xox[abp]-[0-9]{8}|/services/T[A-Z0-9]{8,}/B[A-Z0-9]{8,}/[A-Za-z0-9]{24}"),
 ];
 
-/// Crates whose line coverage is measured, and the minimum in percent. Tests on a cluster execute most code of the crates without one.
+/// Crates whose line coverage is measured, and the minimum in percent. The minimum is 0 if tests on a cluster cover much of a crate.
 const COVERAGE: [(&str, &str, f64); 8] = [
     ("analysis", "crates/analysis/src", 90.0),
     ("api", "crates/api/src", 0.0),

@@ -77,8 +77,8 @@ pub(super) struct InjectionContext {
     kill_switch: KillSwitch,
     /// Permits for injections that have no fault to revert.
     preparation_permits: FairSemaphore,
-    /// Permits for the other injections. There are enough for all active ones. The permits limit the reconciles of deleted injections,
-    /// which no longer count as active, but can't be canceled while they wait for the result of an expression.
+    /// Permits for injections that have a fault to revert. Every active injection can get one. The limit exists for deleted injections:
+    /// they no longer count as active, but their reconciles can't be canceled during the evaluation of an expression.
     revert_permits: FairSemaphore,
 }
 

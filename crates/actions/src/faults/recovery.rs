@@ -59,7 +59,8 @@ pub(super) async fn check_objects(ctx: &FaultContext<'_>) -> Result<(), Injectio
     check_effect_object(ctx, plan.effect.as_ref()).await
 }
 
-/// Checks that the effect is not true only because its object is missing, for example because the name is misspelled.
+/// Returns an error if the object of `spec.effect` does not exist and the condition is therefore already true. A misspelled name can cause
+/// this.
 async fn check_effect_object(ctx: &FaultContext<'_>, effect: Option<&SystemState>) -> Result<(), InjectionError> {
     let Some((resource, condition)) = effect.and_then(|effect| effect.object_condition.as_ref()) else { return Ok(()) };
     if condition.evaluate(&Scope::new().with("object", Value::Null)) != Ok(true) {
@@ -165,7 +166,7 @@ async fn check_conditions(
             Lookup::Present(object) => serde_json::to_value(&*object).unwrap_or_default(),
             Lookup::Failed { message, .. } => return Err(message),
         };
-        // A patch makes an object not ready until its controller has seen it. That is not an effect on the system.
+        // After a patch, `ready` is false until the object's controller observes the new generation. This delay is not an effect.
         if absence == Absence::IsEvaluated && condition.source().contains("ready(") && is_unobserved(&object) {
             return Ok(None);
         }

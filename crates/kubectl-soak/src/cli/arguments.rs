@@ -113,7 +113,7 @@ pub(super) enum ClusterCommand {
         /// Name of the run. By default, all runs of the namespace are listed.
         #[arg(value_parser = parse_run)]
         run: Option<String>,
-        /// Update the list, or the view until the run has finished. If the output is not a terminal, print a line for each change.
+        /// Watch for changes. With the name of a run, stop when the run has finished. If the output is not a terminal, print a line for each change.
         #[arg(short, long, conflicts_with = "output")]
         watch: bool,
         /// Label selector of the runs.
@@ -352,7 +352,9 @@ fn parse_run(text: &str) -> Result<String, Infallible> {
 /// Parses the directory of a report. In other commands, the same option selects a format.
 fn parse_directory(text: &str) -> Result<PathBuf, String> {
     if ["json", "yaml", "html", "markdown", "junit", "ctrf"].contains(&text) {
-        return Err(format!("must be a directory, which gets all formats; for one with this name, use ./{text}"));
+        return Err(format!(
+            "must be a directory, not a format; to write all formats to a directory named {text}, use ./{text}"
+        ));
     }
     Ok(text.into())
 }

@@ -75,7 +75,7 @@ fn is_selected(path: &str, selection: Option<&str>) -> bool {
     selection.is_none_or(|selection| format!("/{path}/").contains(&format!("/{selection}/")))
 }
 
-/// Checks that a step can match the selection. A spec whose template is not resolved yet accepts all.
+/// Checks that the selection matches at least one step. Accepts any selection if the template is not resolved yet.
 fn check_step(spec: &SoakRunSpec, selection: &str) -> Result<(), CliError> {
     let phases = spec.phases.iter().map(|phase| (phase.name.as_str(), &phase.steps));
     let mut paths = Vec::new();

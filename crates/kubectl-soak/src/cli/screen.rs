@@ -8,7 +8,7 @@ use super::{CliError, print_raw, print_styled};
 
 /// Clears the terminal. Many terminals add its content to the scrollback.
 const CLEAR: &str = "\x1b[2J";
-/// Erases the previous view without adding it to the scrollback: first all from the second line, then the first line.
+/// Erases the previous view without adding it to the scrollback: from line 2 to the end, and then line 1.
 const ERASE: &str = "\x1b[2H\x1b[J\x1b[H\x1b[K";
 /// Makes the terminal cut off long lines.
 const CUT_LINES: &str = "\x1b[?7l";
@@ -24,7 +24,8 @@ impl Screen {
         io::stdout().is_terminal().then(|| print_raw(CLEAR).map(Self)).transpose()
     }
 
-    /// Replaces the content with escaped text. Only the last content is shown in full, because lines that scroll away can't be erased.
+    /// Replaces the content with escaped text. Truncates the text to the size of the terminal unless `is_last` is true, because lines in
+    /// the scrollback can't be erased.
     #[expect(clippy::unused_self, reason = "the value shows that the output is a terminal")]
     pub fn show(&self, text: &str, is_last: bool) -> Result<(), CliError> {
         // Without colors, `print_styled` would remove the control sequences.

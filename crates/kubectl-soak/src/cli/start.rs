@@ -51,7 +51,8 @@ pub fn from_template(template: &str) -> Value {
     })
 }
 
-/// Checks that the template of a run exists. The operator would wait for it for minutes. Users don't need the permission to read it.
+/// Checks that the template of a run exists. The operator would wait minutes for a missing template. The check is skipped if the user
+/// has no permission to read templates.
 pub async fn check_template(cluster: &Cluster, run: &Value) -> Result<(), CliError> {
     let Some(name) = run["spec"]["templateRef"]["name"].as_str() else { return Ok(()) };
     if !name.contains('/') && !matches!(cluster.api::<SoakTemplate>().get_metadata_opt(name).await, Ok(None)) {

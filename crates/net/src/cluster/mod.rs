@@ -102,8 +102,8 @@ impl Cluster {
         }
     }
 
-    /// Returns the metadata of a namespace, or `None` if it does not exist. Uses the permissions of the operator, because those of service
-    /// accounts are deleted with the namespace.
+    /// Returns the metadata of a namespace, or `None` if it does not exist. Uses the operator's permissions, because service accounts lose
+    /// their permissions when their namespace is deleted.
     ///
     /// # Errors
     ///

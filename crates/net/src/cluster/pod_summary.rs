@@ -559,7 +559,7 @@ mod tests {
     }
 
     #[test]
-    fn time_in_status_does_not_interrupt_watch() {
+    fn out_of_range_time_in_status_does_not_interrupt_watch() {
         let time = "9999-12-31T23:59:59Z";
         let state = json!({"running": {"startedAt": time}, "terminated": {"startedAt": time, "finishedAt": time}});
         let condition = json!({"type": "Ready", "status": "True", "lastProbeTime": time, "lastTransitionTime": time});

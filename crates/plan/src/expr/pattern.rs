@@ -15,7 +15,7 @@ use super::{error::Quoted, meter};
 const REGEX_BYTES: usize = 256 * 1024;
 /// Maximum length of a regular expression in bytes. Each class such as `\w` takes kilobytes before [`REGEX_BYTES`] applies.
 const MAX_PATTERN_BYTES: usize = 1_024;
-/// Number of states of a regular expression with which a search costs as much as reading the string once.
+/// Number of states per charged read. A search costs one read of the string for each group of this size.
 const STATES_PER_READ: usize = 4;
 /// Cost of a large class of characters in a pattern that ignores case. The compiler looks up each of up to a million characters.
 const LARGE_CLASS_COST: u64 = 30_000;

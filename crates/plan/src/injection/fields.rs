@@ -70,12 +70,12 @@ const MAX_JOURNAL_FIELDS: usize = 512;
 const MAX_SEGMENTS: usize = 32;
 /// Maximum number of fields of the patched object.
 const MAX_FIELDS: usize = 20_000;
-/// Maximum number of values in a list from which the changes of a fault and of another client are separated. This takes quadratic time.
-const MAX_MERGED_VALUES: usize = 2_000;
 /// Maximum total length of the paths of these fields in bytes.
 const MAX_PATH_BYTES: usize = 4 << 20;
 /// Maximum length of one of these paths in bytes. Each patched field below it has a copy.
 const MAX_PATH: usize = 4_096;
+/// Maximum number of values in a list that the revert merges with the changes of another client. The merge takes quadratic time.
+const MAX_MERGED_VALUES: usize = 2_000;
 
 /// Returns the fields for the journal of a patch fault, from the states of the object before and after the patch.
 ///
@@ -326,7 +326,7 @@ pub fn is_adopted(changes: &[FieldChange], object: &Value) -> bool {
 }
 
 /// Returns whether a fault remains after [`revert_operations`], because another client has renamed a list item with the fault, or changed
-/// a list so that the operator can't find the place of the fault.
+/// a list so that the operator can't find the fault in it.
 ///
 /// The client could also have replaced the item by another one with the same value. The operator must not change such an item (S7).
 pub fn is_left_behind(change: &FieldChange, object: &Value) -> bool {
@@ -342,8 +342,8 @@ pub fn is_left_behind(change: &FieldChange, object: &Value) -> bool {
     has_remaining_item(before, after, now) || has_remaining_value(before, after, reverted)
 }
 
-/// Returns whether a reverted list without names still has a value that only the fault has set, or lacks the items that it has removed.
-/// This doesn't depend on how the revert has matched the items.
+/// Returns whether a fault remains in a reverted list of unnamed items: a value that only the fault has set still exists, or the items that
+/// the fault has removed are still missing. This doesn't depend on how the revert has matched the items.
 fn has_remaining_value(before: &Value, after: &Value, reverted: &Value) -> bool {
     let [before, after, reverted] = [before, after, reverted].map(|it| it.as_array().map_or(&[][..], Vec::as_slice));
     if has_unique_keys(before, "name") && has_unique_keys(after, "name") {
@@ -359,7 +359,7 @@ fn has_remaining_value(before: &Value, after: &Value, reverted: &Value) -> bool 
     let is_missing =
         |(_, item): &(usize, &Value)| !reverted.iter().any(|it| includes(it, item) || is_same_option(it, item));
     let removed = subtract(before, after);
-    // A list without any of the remaining items was replaced by its client.
+    // If the list contains no item of `after`, another client has replaced the whole list.
     let has_gap = subtract(after, before).is_empty()
         && !removed.is_empty()
         && removed.iter().all(is_missing)
