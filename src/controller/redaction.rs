@@ -135,6 +135,31 @@ impl Redactor {
         }
     }
 
+    /// Shortens a message and replaces the values in it, including those that start before its new end. The rest is not searched, because
+    /// that would take seconds for a long message and many values.
+    fn redact_message(&self, message: String) -> String {
+        if message.len() <= MAX_OBSERVED_MESSAGE {
+            return text::cut(&self.redact(message), MAX_OBSERVED_MESSAGE);
+        }
+        let kept = &message[..message.floor_char_boundary(MAX_OBSERVED_MESSAGE)];
+        let mut is_secret = vec![false; kept.len()];
+        for value in &self.0.strings {
+            let searched = &message.as_bytes()[..message.len().min(kept.len() + value.len())];
+            for start in memmem::find_iter(searched, value.as_bytes()) {
+                is_secret[start..kept.len().min(start + value.len())].fill(true);
+            }
+        }
+        let mut clean = String::new();
+        for (at, character) in kept.char_indices() {
+            if !is_secret[at] {
+                clean.push(character);
+            } else if at == 0 || !is_secret[at - 1] {
+                clean.push_str(REDACTED);
+            }
+        }
+        text::cut(&(clean + "…"), MAX_OBSERVED_MESSAGE)
+    }
+
     /// Replaces the values in the name of a file.
     pub fn redact_file_name(&self, name: String) -> String {
         let clean = self.redact(name);
@@ -191,10 +216,10 @@ impl Redactor {
         }
     }
 
-    /// Replaces the values in an observation of a step, and then shortens its message. A message can quote a megabyte from a server, and
+    /// Replaces the values in an observation of a step, and shortens its message. A message can quote a megabyte from a server, and
     /// the observations of all steps are in memory together.
     pub fn redact_observation(&self, seen: StepObservation) -> StepObservation {
-        let clean = |message| text::cut(&self.redact(message), MAX_OBSERVED_MESSAGE);
+        let clean = |message| self.redact_message(message);
         match seen {
             StepObservation::Unknown
             | StepObservation::Searching
@@ -333,6 +358,14 @@ mod tests {
             unreachable!("the step has finished")
         };
         assert!(!format!("{end:?}").contains("canary"), "{end:?}");
+    }
+
+    #[test]
+    fn value_at_end_of_shortened_message_is_redacted() {
+        let redactor = Redactor::new([ByteString(b"canary-with-a-rather-long-value".to_vec())]);
+        let start = "a".repeat(MAX_OBSERVED_MESSAGE - 20);
+        let message = format!("{start}canary-with-a-rather-long-value{}", "b".repeat(1 << 20));
+        assert_eq!(redactor.redact_message(message), format!("{start}[redacted]…"));
     }
 
     #[test]
