@@ -22,6 +22,9 @@ impl Metadata {
     /// Returns a run with the labels and annotations.
     pub fn add_to(self, mut run: Value) -> Value {
         for (field, pairs) in [("labels", self.label), ("annotations", self.annotation)] {
+            if pairs.is_empty() {
+                continue;
+            }
             let values = &mut run["metadata"][field];
             // The API server rejects all other types.
             if values.is_null() || values.is_object() {
