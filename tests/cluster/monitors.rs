@@ -384,7 +384,9 @@ async fn monitor_without_permission_raises_alert_and_run_continues() {
         .await;
     let alert = alerts(&run).into_iter().find(|it| it.alert == "MonitorFailed").unwrap();
     assert!(alert.cause.contains("list") && alert.cause.contains("configmaps"), "{alert:?}");
-    let run = namespace.wait_until_finished("denied").await;
-    assert_eq!(run.status.as_ref().unwrap().phase, RunPhase::Succeeded);
+    let status = namespace.wait_until_finished("denied").await.status.unwrap();
+    // The run is inconclusive if the monitor has failed for at least half of it.
+    assert!(matches!(status.phase, RunPhase::Succeeded | RunPhase::Inconclusive), "{}", status.message);
+    assert_eq!(status.cycles.succeeded, 1);
     namespace.delete().await;
 }

@@ -70,7 +70,8 @@ async fn later_job_collects_each_verdict_once() {
 #[tokio::test]
 async fn run_with_misspelled_field_is_not_created() {
     let namespace = Namespace::create("pipeline").await;
-    let spec = json!({"serviceAccountName": "soak", "templateRef": {"name": "t"}, "critera": {}});
+    let phases = json!([{"name": "p", "steps": [{"name": "s", "sleep": {"duration": "1s"}}]}]);
+    let spec = json!({"serviceAccountName": "soak", "cycles": 1, "phases": phases, "critera": {}});
     let run = json!({"apiVersion": "soak.dev/v1alpha1", "kind": "SoakRun", "metadata": {"name": "a"}, "spec": spec});
     let path = directory(&namespace).with_extension("json");
     fs::write(&path, run.to_string()).unwrap();
