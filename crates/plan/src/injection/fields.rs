@@ -346,13 +346,17 @@ pub fn is_left_behind(change: &FieldChange, object: &Value) -> bool {
 /// the fault has removed are still missing. This doesn't depend on how the revert has matched the items.
 fn has_remaining_value(before: &Value, after: &Value, reverted: &Value) -> bool {
     let [before, after, reverted] = [before, after, reverted].map(|it| it.as_array().map_or(&[][..], Vec::as_slice));
-    if has_unique_keys(before, "name") && has_unique_keys(after, "name") {
+    let is_restored = before.len() == after.len() && subtract(before, reverted).is_empty();
+    if is_restored || (has_unique_keys(before, "name") && has_unique_keys(after, "name")) {
         return false;
     }
     let [old, new, kept] = [before, after, reverted].map(|items| {
         let mut found = BTreeSet::new();
-        for item in items {
-            collect_values(item, "", &mut found);
+        for (index, item) in items.iter().enumerate() {
+            // Other clients can use the same option with another value.
+            if !is_option(item) || items.get(index + 1).is_none_or(is_option) || item.to_string().contains('=') {
+                collect_values(item, "", &mut found);
+            }
         }
         found
     });
@@ -541,6 +545,13 @@ fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: 
         *overwritten |= !now.starts_with(before);
         return items;
     }
+    if added.is_empty() && has_replaced_option(&removed, before, now) {
+        *overwritten = true;
+        return items;
+    }
+    if let Some(reverted) = revert_options(before, after, now) {
+        return reverted;
+    }
     let is_added = |items: &[Value], new: &Value| count(items, new) > count(before, new);
     let is_missing = |items: &[Value], old: &Value| count(items, old) < count(before, old);
     let position = |items: &[Value], index: usize, new: &Value| {
@@ -565,6 +576,7 @@ fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: 
             {
                 items[index] = old.clone();
             } else if new.is_object()
+                && is_missing(&items, old)
                 && let Some(at) = (items.iter().position(|item| item != old && includes(item, new)))
                     .or_else(|| is_in_place.then_some(*index))
             {
@@ -577,11 +589,9 @@ fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: 
         }
         return remove_added(items);
     }
-    if added.is_empty() && has_replaced_option(&removed, before, now) {
-        *overwritten = true;
-        return items;
-    }
-    if added.is_empty() && is_in_place {
+    // If the client has edited a copy of a removed item, the next revert would restore that copy as well.
+    let has_edited_copy = removed.iter().any(|(_, old)| count(now, old) < count(after, old));
+    if added.is_empty() && is_in_place && !has_edited_copy {
         // Each remaining item of `before` gets the value that it has now.
         let mut edits = after.iter().zip(now).peekable();
         let restored = before.iter().map(|old| edits.next_if(|(kept, _)| *kept == old).map_or(old, |(_, new)| new));
@@ -607,11 +617,39 @@ fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: 
     }
     items = remove_added(items);
     for (index, old) in removed {
-        if is_missing(&items, old) {
+        while is_missing(&items, old) {
             restore_item(&mut items, before, index, |item, other| item == other);
         }
     }
     items
+}
+
+/// Reverts a fault in the arguments of a program. An option and its value stay together, because other options can have the same value.
+/// Returns `None` if the list has no options, or if another client has changed the options of the fault.
+fn revert_options(before: &[Value], after: &[Value], now: &[Value]) -> Option<Vec<Value>> {
+    before.iter().chain(after).find(|argument| is_option(argument))?;
+    let mut start = before.iter().zip(after).take_while(|(old, new)| old == new).count();
+    let end = before[start..].iter().rev().zip(after[start..].iter().rev()).take_while(|(old, new)| old == new).count();
+    let changed = |start: usize| [before, after].map(|arguments| &arguments[start..arguments.len() - end]);
+    let starts_with_value = changed(start).iter().any(|part| part.first().is_some_and(|it| !is_option(it)));
+    start -= usize::from(starts_with_value && start > 0 && is_option(&before[start - 1]));
+    let [old, new] = changed(start);
+    let find = |list: &[Value], part: &[Value]| (0..=list.len()).find(|at| list[*at..].starts_with(part));
+    let replace =
+        |part: &[Value], by: &[Value]| find(now, part).map(|at| [&now[..at], by, &now[at + part.len()..]].concat());
+    let keep = |part: &[Value]| find(now, part).map(|_| now.to_vec());
+    if find(before, new).is_none() {
+        replace(new, old).or_else(|| keep(old))
+    } else if find(after, old).is_none() {
+        // The fault has only removed arguments.
+        keep(old).or_else(|| replace(after, before))
+    } else {
+        None
+    }
+}
+
+fn is_option(argument: &Value) -> bool {
+    argument.as_str().is_some_and(|it| it.starts_with('-'))
 }
 
 /// Returns whether a client has changed items of a list without adding, removing or moving any.
@@ -641,13 +679,12 @@ fn is_same_option(one: &Value, other: &Value) -> bool {
 /// Returns whether a client has set an option that the fault has removed, but with another value. Restoring the old value would leave an
 /// option with two values.
 fn has_replaced_option(removed: &[(usize, &Value)], before: &[Value], now: &[Value]) -> bool {
-    let is_name = |argument: &Value| argument.as_str().is_some_and(|it| it.starts_with('-'));
     let new_items: Vec<_> = now.iter().filter(|item| !before.contains(item)).collect();
     // The name of an option can be a separate argument.
     let new_pairs: Vec<_> = now.windows(2).filter(|pair| !before.windows(2).any(|old| old == *pair)).collect();
     let has_new_value = |pair: &[(usize, &Value)]| {
         let [(first, name), (second, value)] = *pair else { return false };
-        first + 1 == second && is_name(name) && !is_name(value) && new_pairs.iter().any(|new| new[0] == *name)
+        first + 1 == second && is_option(name) && !is_option(value) && new_pairs.iter().any(|new| new[0] == *name)
     };
     removed.windows(2).any(has_new_value)
         || removed.iter().any(|(_, old)| new_items.iter().any(|new| is_same_option(new, old)))

@@ -293,17 +293,21 @@ fn json_value() -> impl Strategy<Value = Value> {
     })
 }
 
-fn items() -> impl Strategy<Value = Vec<Value>> {
-    proptest::collection::vec((0i64..4).prop_map(Value::from), 0..4)
+#[test]
+fn reverted_list_is_not_changed_again() {
+    let list = |length: u32, number: u32| (0..length).map(|at| json!(number / 3_u32.pow(at) % 3)).collect();
+    let lists: Vec<Vec<Value>> =
+        (0..4).flat_map(|length| (0..3_u32.pow(length)).map(move |it| list(length, it))).collect();
+    for (before, after) in lists.iter().flat_map(|before| lists.iter().map(move |after| (before, after))) {
+        for now in &lists {
+            let reverted = revert_items(before, after, now, &mut false);
+            let again = revert_items(before, after, &reverted, &mut false);
+            assert_eq!(again, reverted, "{}", json!([before, after, now]));
+        }
+    }
 }
 
 proptest! {
-    #[test]
-    fn reverted_list_is_not_changed_again(before in items(), after in items(), now in items()) {
-        let reverted = revert_items(&before, &after, &now, &mut false);
-        prop_assert_eq!(&revert_items(&before, &after, &reverted, &mut false), &reverted);
-    }
-
     #[test]
     fn revert_restores_object_after_injection(before in json_value(), after in json_value()) {
         // The top level of an object is a map, and the paths of faults are below it.
@@ -435,6 +439,12 @@ fn fault_in_list_without_keys_is_reverted_or_left_behind() {
     // The client sets the removed option itself.
     check(&arguments, ["-a 1 -b 1", "-a 1", "-a 1 -b 2"], Some("-a 1 -b 2"));
     check(&arguments, ["-v --db=a", "-v", "-v --db=b"], Some("-v --db=b"));
+    // The client adds an option or a rule with the same value.
+    check(&arguments, ["-w 4", "-w 1", "-w 1 -r 1"], Some("-w 4 -r 1"));
+    check(&arguments, ["-t true", "-t false", "-d false -t false"], Some("-d false -t true"));
+    check(&arguments, ["-p 8", "-p 8 -s a", "-p 8 -v -s a -s b"], Some("-p 8 -v -s b"));
+    check(&arguments, ["-p 8 -r 3", "-p 8", "-p 8 -w 3"], Some("-p 8 -r 3 -w 3"));
+    check(&rules, ["get:pods", "delete:pods", "delete:pods delete:jobs"], Some("get:pods delete:jobs"));
     // The client changes another field of the item.
     check(&rules, ["get:pods", "get:jobs", "list:jobs"], Some("list:pods"));
     check(&rules, ["get:pods", "get:pods get:secrets", "get:pods list:secrets"], None);
