@@ -119,8 +119,9 @@ async fn harmless_patch_and_misspelled_object_do_not_count_as_effect() {
         status.recent_cycles
     );
     namespace.create_run("misspelled", run("wep")).await;
-    let names_object = |run: &soak_api::SoakRun| run.status.iter().any(|it| it.message.contains("wep does not exist"));
-    namespace.wait_until("misspelled", "named the missing object", names_object).await;
+    let run = namespace.wait_until_finished("misspelled").await;
+    let record = namespace.records(&run, "cycle").await[0].to_string();
+    assert!(record.contains("wep does not exist"), "{record}");
     own.delete().await;
     namespace.delete().await;
 }

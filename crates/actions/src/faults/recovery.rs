@@ -71,13 +71,9 @@ async fn check_effect_object(ctx: &FaultContext<'_>, effect: Option<&SystemState
     if !target.api().list_metadata(&named).await.map_err(ApiFailure::from)?.items.is_empty() {
         return Ok(());
     }
-    Err(InjectionError::Temporary {
-        reason: reason::NOT_FOUND.into(),
-        message: format!(
-            "spec.effect.objectRef: {} does not exist, so the condition is true without the fault",
-            target.display_name()
-        ),
-    })
+    let name = target.display_name();
+    let message = format!("spec.effect.objectRef: {name} does not exist, so the condition is true without the fault");
+    Err(InjectionError::permanent(reason::NOT_FOUND, message))
 }
 
 async fn check_access(ctx: &FaultContext<'_>, state: Option<&SystemState>, field: &str) -> Result<(), InjectionError> {
