@@ -62,7 +62,8 @@ pub fn coverage() -> Result<()> {
     workspace::run("rustup", &["component", "add", "llvm-tools"], &[])?;
     let (program, report) = (tools::conda("cargo-llvm-cov", "0.8.5")?, workspace::target().join("llvm-cov/lines.json"));
     workspace::run(&program, &["llvm-cov", "--workspace", "--lib", "--html"], &[])?;
-    let summary = ["llvm-cov", "report", "--json", "--summary-only", "--output-path", &report.to_string_lossy()];
+    let path = format!("--output-path={}", report.display());
+    let summary = ["llvm-cov", "report", "--package=*", "--json", "--summary-only", &path];
     workspace::run(&program, &summary, &[])?;
     let report: Value = serde_json::from_slice(&fs::read(report)?)?;
     let files = report["data"][0]["files"].as_array().context("the coverage report has no files")?;
