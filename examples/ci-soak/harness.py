@@ -97,13 +97,16 @@ def execute(command):
     with open("../output", "wb") as writer, open("../output", errors="replace") as reader:
         child = subprocess.Popen(command, stdout=writer, stderr=writer, start_new_session=True)
         # At the timeout, SIGABRT makes each Python process print the line in which it hangs.
-        signal.signal(signal.SIGTERM, lambda *_: os.killpg(child.pid, signal.SIGABRT))
+        signal.signal(signal.SIGTERM, lambda *_: os.kill(child.pid, signal.SIGABRT))
         while child.returncode is None:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 child.wait(0.5)
             shutil.copyfileobj(reader, sys.stdout)
         signal.signal(signal.SIGTERM, signal.SIG_IGN)
-        # The other processes of the command can end shortly after it, and still print their stack.
+        # The other processes of the command print their stack afterwards, because simultaneous stacks would be mixed.
+        if child.returncode == -signal.SIGABRT:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(child.pid, signal.SIGABRT)
         deadline = time.monotonic() + 3
         while other_processes() and time.monotonic() < deadline:
             time.sleep(0.1)
