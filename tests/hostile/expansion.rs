@@ -90,7 +90,7 @@ fn chain_of_parameters_is_not_parsed_at_once() {
 /// The size limit of the regex crate applies only after it has expanded all classes.
 #[test]
 fn regular_expression_takes_little_memory() {
-    for pattern in [r"\w".repeat(20_000), r"\W".repeat(512), r"\PL".repeat(341)] {
+    for pattern in [r"\w".repeat(20_000), r"\W".repeat(512), r"\PL".repeat(341), "()".repeat(500) + "a{6500}"] {
         let scope = Scope::new().with("pattern", json!(pattern));
         let condition = Condition::parse("'a'.matches(pattern)", &scope.variable_names()).unwrap();
         assert!(bounded("regular expression", || condition.evaluate(&scope)).is_err());
@@ -151,7 +151,11 @@ fn long_names_are_not_repeated_in_journal() {
 #[test]
 fn kubeconfig_is_not_expanded() {
     let aliases = format!("a: &a {{name: {}}}\nusers: [{}]", "a".repeat(100_000), "*a,".repeat(2_000));
-    for text in [aliases, format!("users: [{}]", "{name: a},".repeat(25_000))] {
+    let nested = |levels: usize| {
+        let keys = format!("{}[{}]{}", "{? ".repeat(levels), "!a!b c,".repeat(3_900), " : 1}".repeat(levels));
+        format!("%TAG !a! tag:{}\n---\nx: {keys}\n", "x".repeat(1_000))
+    };
+    for text in [aliases, nested(8), nested(60), format!("users: [{}]", "{name: a},".repeat(25_000))] {
         let networks = Networks::default();
         let read = || futures::FutureExt::now_or_never(kubeconfig::read(text.as_bytes(), &networks));
         assert!(bounded("kubeconfig", read).unwrap().unwrap_err().to_string().contains("no YAML aliases"));
@@ -173,19 +177,50 @@ fn long_metric_is_not_repeated_for_each_phase() {
 /// The interpreter copies operands into errors and optional values, and keeps the copies while it evaluates nested expressions.
 #[test]
 fn nested_expressions_do_not_keep_copies_of_large_value() {
-    let scope = Scope::new().with("r", json!({"a": vec!["abcdefgh"; 30_000]}));
+    let scope = Scope::new().with("r", json!({"a": vec!["abcdefgh"; 30_000]})).with("s", json!("\x7f".repeat(1 << 20)));
     for form in [
+        "duration(s) == duration('1s') || (#)",
         "r.a - r.a == 1 || (#)",
         "1 < r || (#)",
         "r[r] || (#)",
         "r in r || (#)",
         "r.?a == dyn(#)",
+        "optional.of(1).optFlatMap(v, r) == dyn(#)",
         "r.?a[dyn(#)].hasValue()",
     ] {
         let source = (0..9).fold("true".to_owned(), |inner, _| form.replace('#', &inner));
         let condition = Condition::parse(&source, &scope.variable_names()).unwrap();
         let result = bounded(form, || condition.evaluate(&scope));
         assert!(matches!(result, Err(ExprError::TooCostly { .. })), "{form}: {result:?}");
+    }
+}
+
+#[test]
+fn loops_do_not_copy_large_values_for_free() {
+    let scope = Scope::new().with("p", json!([{"k".repeat(250_000): 1}, {"a": 1}]));
+    let evaluate = |source: &str| Condition::parse(source, &scope.variable_names()).unwrap().evaluate(&scope);
+    for source in [
+        "[optional.of({'c': lists.range(6000)})].all(o, lists.range(100).all(i, dyn(o).c == 1 || true))",
+        "[optional.of({'c': lists.range(6000)})].all(o, lists.range(100).all(i, o.c == 1 || true))",
+        "[{'m': optional.of([lists.range(6000)])}].all(o, lists.range(100).all(i, o.m[0] == 1 || true))",
+        "[{'protobuf': optional.of({'c': lists.range(6000)})}].all(google, lists.range(100).all(i, google.protobuf.c != 1))",
+        "lists.range(1000).all(i, p[0] != p[1])",
+    ] {
+        assert!(matches!(evaluate(source), Err(ExprError::TooCostly { .. })), "{source}");
+    }
+    let error = evaluate("p[0.5] == 1").unwrap_err().to_string();
+    assert!(error.contains("must be an integer"), "{error}");
+    assert_eq!(evaluate("p[1.0].a == 1"), Ok(true));
+}
+
+#[test]
+fn loop_ends_when_budget_is_used_up() {
+    let scope = Scope::new().with("o", json!({"c": vec![1; 6_000]}));
+    for form in ["filter(i, #) == []", "exists_one(i, #)", "map(i, #, i) == []"] {
+        let source = format!("lists.range(10000).{}", form.replace('#', "(o.?c.hasValue() || true) && false"));
+        let condition = Condition::parse(&source, &scope.variable_names()).unwrap();
+        let allocations = allocation_counter::measure(|| assert!(condition.evaluate(&scope).is_err()));
+        assert!(allocations.count_total < 5_000_000, "{form}: {allocations:?}");
     }
 }
 

@@ -14,6 +14,8 @@ use crate::request::Networks;
 pub(super) const MAX_BYTES: usize = 262_144;
 /// Maximum number of values in a kubeconfig. In memory, an empty user takes a hundred times as much space as in the file.
 const MAX_VALUES: usize = 4_096;
+/// Maximum depth of nested values.
+const MAX_DEPTH: usize = 12;
 
 /// The kubeconfig is invalid or not allowed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,8 +37,12 @@ pub async fn read(text: &[u8], networks: &Networks) -> Result<Config, InvalidKub
     let text = std::str::from_utf8(text).map_err(|_| bad("must be UTF-8"))?;
     let mut budget = Budget::default();
     (budget.max_nodes, budget.max_aliases) = (MAX_VALUES, 0);
+    // The parser copies tags into each value, and nested keys at each level.
+    (budget.max_total_scalar_bytes, budget.max_depth) = (MAX_BYTES, MAX_DEPTH);
     if parse_yaml(text, budget).is_ok_and(|exceeded| exceeded) {
-        return Err(InvalidKubeconfig(format!("must have at most {MAX_VALUES} values and no YAML aliases")));
+        return Err(InvalidKubeconfig(format!(
+            "must have at most {MAX_VALUES} values in {MAX_DEPTH} levels, and no YAML aliases"
+        )));
     }
     let config = Kubeconfig::from_yaml(text).map_err(|_| bad("not a kubeconfig in YAML format"))?;
     if let Some(problem) =

@@ -52,6 +52,8 @@ fn declare(env: &mut Env) -> Result<(), DeclarationError> {
     env.add_overload(meter::CHARGE_LOOP, meter::CHARGE_LOOP, vec![DYN_TYPE], meter::charge_loop)?;
     env.add_overload(meter::CHARGE_READ, meter::CHARGE_READ, vec![DYN_TYPE], meter::charge_read)?;
     env.add_overload(meter::CHARGE_TEXT, meter::CHARGE_TEXT, vec![DYN_TYPE], meter::charge_text)?;
+    env.add_overload(meter::CHARGE_KEY, meter::CHARGE_KEY, vec![DYN_TYPE], meter::charge_key)?;
+    env.add_overload(meter::CHARGE_OPTIONAL, meter::CHARGE_OPTIONAL, vec![DYN_TYPE], meter::charge_optional)?;
     env.add_overload(meter::CHARGE_OPERAND, meter::CHARGE_OPERAND, vec![DYN_TYPE], meter::charge_operand)?;
     env.add_member_overload("@replace", "replace", STRING_TYPE, vec![STRING_TYPE, STRING_TYPE], replace)?;
     env.add_member_overload("@replace", "replace_n", STRING_TYPE, vec![STRING_TYPE, STRING_TYPE, INT_TYPE], replace)?;

@@ -5,15 +5,19 @@
 //! before it is allocated: a copy costs the size of the original, and a function that returns a string or a list costs the size of its
 //! arguments. Freed memory is not credited, so the budget also limits the peak.
 //!
-//! The budgets are thread-local and reset for each evaluation. The same expression costs the same for the same values.
+//! The budgets are thread-local and reset for each evaluation. The same expression costs the same for the same values. A time limit
+//! ends an evaluation if the interpreter does work that no function charges for.
 
-use std::cell::Cell;
+use std::{
+    cell::Cell,
+    time::{Duration, Instant},
+};
 
 use cel::{
     ExecutionError,
     common::{
         ast::{CallExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators},
-        types::{CelBool, CelBytes, CelInt, CelList, CelMap, CelOptional, CelString, CelUInt},
+        types::{CelBool, CelBytes, CelDouble, CelInt, CelList, CelMap, CelOptional, CelString, CelUInt},
         value::{CowVal, Val},
     },
 };
@@ -34,6 +38,10 @@ pub(super) const CHARGE: &str = "@charge";
 pub(super) const CHARGE_COPY: &str = "@charge_copy";
 /// Like [`CHARGE_COPY`], for a copy that exists only while its expression is evaluated. Numbers and short strings are free.
 pub(super) const CHARGE_OPERAND: &str = "@charge_operand";
+/// Like [`CHARGE_OPERAND`], for an index or a key. Rejects fractions, because the interpreter would copy the list into its error.
+pub(super) const CHARGE_KEY: &str = "@charge_key";
+/// Like [`CHARGE_OPERAND`], but only for optional values. The interpreter copies the result of a path that contains one.
+pub(super) const CHARGE_OPTIONAL: &str = "@charge_optional";
 /// Charges for the memory of a value that is about to be formatted, and returns the value.
 pub(super) const CHARGE_FORMAT: &str = "@charge_format";
 /// Charges for the memory of a list with the given number of integers, and returns that number.
@@ -60,6 +68,9 @@ const ITERATION_COST: u64 = 10;
 /// Cost of compiling a regular expression.
 pub(super) const REGEX_COST: u64 = 2_000;
 
+/// Maximum duration of an evaluation. It is far longer than [`MAX_COST`] allows, so that a busy machine does not change results.
+const MAX_DURATION: Duration = Duration::from_secs(20);
+
 /// Operators that read both operands.
 const COMPARISONS: &[&str] = &[
     operators::EQUALS,
@@ -71,7 +82,7 @@ const COMPARISONS: &[&str] = &[
     operators::IN,
 ];
 
-/// Operators whose errors contain copies of the operands. `||` and `&&` keep such an error while they evaluate their other side.
+/// Operators and functions whose errors can contain copies of the operands. `||` and `&&` keep such an error while they evaluate their other side.
 const COPY_INTO_ERRORS: &[&str] = &[
     operators::SUBSTRACT,
     operators::MULTIPLY,
@@ -82,6 +93,11 @@ const COPY_INTO_ERRORS: &[&str] = &[
     operators::LESS_EQUALS,
     operators::GREATER,
     operators::GREATER_EQUALS,
+    "bool",
+    "double",
+    "int",
+    "timestamp",
+    "uint",
 ];
 
 /// Operators that return a part of their first operand.
@@ -91,6 +107,7 @@ thread_local! {
     static TOTAL_COST: Cell<u64> = const { Cell::new(0) };
     static COST_LEFT: Cell<u64> = const { Cell::new(0) };
     static BYTES_LEFT: Cell<usize> = const { Cell::new(0) };
+    static DEADLINE: Cell<Option<Instant>> = const { Cell::new(None) };
     static EXHAUSTED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -99,6 +116,12 @@ pub(super) fn reset() {
     COST_LEFT.set(MAX_COST);
     BYTES_LEFT.set(enforced(MAX_ALLOCATED_BYTES));
     EXHAUSTED.set(false);
+    DEADLINE.set(Some(now() + MAX_DURATION));
+}
+
+#[expect(clippy::disallowed_methods, reason = "only the time limit reads the clock")]
+fn now() -> Instant {
+    Instant::now()
 }
 
 /// Returns the cost of all evaluations of the thread.
@@ -112,7 +135,8 @@ pub(super) fn is_exhausted() -> bool {
 }
 
 pub(super) fn spend(units: u64) -> Result<(), ExecutionError> {
-    if let Some(left) = COST_LEFT.get().checked_sub(units) {
+    let is_late = DEADLINE.get().is_some_and(|deadline| now() > deadline);
+    if let Some(left) = COST_LEFT.get().checked_sub(units).filter(|_| !is_late) {
         COST_LEFT.set(left);
         TOTAL_COST.set(TOTAL_COST.get() + units);
         return Ok(());
@@ -157,6 +181,21 @@ pub(super) fn charge_copy<'b, 'v>(mut arguments: Vec<CowVal<'b, 'v>>) -> Result<
 pub(super) fn charge_operand<'b, 'v>(mut arguments: Vec<CowVal<'b, 'v>>) -> Result<CowVal<'b, 'v>, ExecutionError> {
     if arguments.last().is_some_and(|value| may_be_large(value.as_ref())) {
         return charge_copy(arguments);
+    }
+    arguments.pop().ok_or(ExecutionError::MissingArgumentOrTarget)
+}
+
+pub(super) fn charge_key<'b, 'v>(arguments: Vec<CowVal<'b, 'v>>) -> Result<CowVal<'b, 'v>, ExecutionError> {
+    let number = arguments.last().and_then(|key| key.downcast_ref::<CelDouble>()).map(|key| *key.inner());
+    if number.is_some_and(|number| number.fract() != 0.0 || number.abs() > f64::from(u32::MAX)) {
+        return Err(ExecutionError::function_error("index", "must be an integer"));
+    }
+    charge_operand(arguments)
+}
+
+pub(super) fn charge_optional<'b, 'v>(mut arguments: Vec<CowVal<'b, 'v>>) -> Result<CowVal<'b, 'v>, ExecutionError> {
+    if arguments.last().is_some_and(|value| value.downcast_ref::<CelOptional>().is_some()) {
+        return charge_operand(arguments);
     }
     arguments.pop().ok_or(ExecutionError::MissingArgumentOrTarget)
 }
@@ -274,14 +313,57 @@ fn text_bytes(value: &dyn Val) -> usize {
 }
 
 /// Adds the functions that charge for work and memory to an expression.
-pub(super) fn instrument(expr: &mut IdedExpr) {
+pub(super) fn instrument(expr: &mut IdedExpr, source: &str) {
     rewrite(expr, false);
+    let optional_functions = FUNCTIONS.iter().filter(|it| it.result == Type::Optional);
+    let mut names = optional_functions.filter_map(|it| it.name.rsplit('.').next());
+    if source.contains('?') || names.any(|name| source.contains(name)) {
+        charge_paths(expr, &[]);
+    }
+}
+
+/// Charges for the paths inside macros, because their variables can contain optional values.
+fn charge_paths(expr: &mut IdedExpr, variables: &[&str]) {
+    // Other variables contain JSON. Names of types, such as `google.protobuf.Duration`, also look like paths.
+    if qualified_name(expr).is_some_and(|name| !variables.contains(&name.split('.').next().unwrap_or_default())) {
+        return;
+    }
+    let is_charged = is_optional_lookup(expr);
+    let (is_path, children): (bool, Vec<&mut IdedExpr>) = match &mut expr.expr {
+        Expr::Unspecified | Expr::Ident(_) | Expr::Literal(_) | Expr::Struct(_) => return,
+        Expr::Select(select) => (!select.test, vec![&mut select.operand]),
+        Expr::List(list) => (false, list.elements.iter_mut().collect()),
+        Expr::Map(map) => {
+            let entries = map.entries.iter_mut().filter_map(|entry| match &mut entry.expr {
+                EntryExpr::MapEntry(entry) => Some([&mut entry.key, &mut entry.value]),
+                EntryExpr::StructField(_) => None,
+            });
+            (false, entries.flatten().collect())
+        }
+        Expr::Call(call) => {
+            (call.func_name == operators::INDEX, call.target.as_deref_mut().into_iter().chain(&mut call.args).collect())
+        }
+        Expr::Comprehension(it) => {
+            charge_paths(&mut it.iter_range, variables);
+            charge_paths(&mut it.accu_init, variables);
+            let inner = [variables, &[&it.iter_var, &it.accu_var]].concat();
+            charge_paths(&mut it.loop_step, &inner);
+            return charge_paths(&mut it.result, &inner);
+        }
+    };
+    for child in children {
+        charge_paths(child, variables);
+    }
+    if !variables.is_empty() && is_path && !is_charged {
+        wrap(expr, CHARGE_OPTIONAL);
+    }
 }
 
 fn wrap(expr: &mut IdedExpr, function: &str) {
     // A literal is small, but a loop can copy a string many times, and a number can be the length of a large list.
     let is_free = match expr.expr {
         Expr::Literal(LiteralValue::String(_) | LiteralValue::Bytes(_)) => function != CHARGE_COPY,
+        Expr::Literal(LiteralValue::Double(_)) => function != CHARGE_KEY,
         Expr::Literal(_) => function != CHARGE_RANGE,
         _ => false,
     };
@@ -299,7 +381,7 @@ fn wrap(expr: &mut IdedExpr, function: &str) {
 pub(super) fn without_charge(expr: &IdedExpr) -> &IdedExpr {
     match &expr.expr {
         Expr::Call(CallExpr { func_name, target: None, args })
-            if [CHARGE_TEXT, CHARGE_OPERAND].contains(&func_name.as_str()) =>
+            if [CHARGE_TEXT, CHARGE_OPERAND, CHARGE_KEY, CHARGE_OPTIONAL].contains(&func_name.as_str()) =>
         {
             args.first().map_or(expr, without_charge)
         }
@@ -328,6 +410,11 @@ fn rewrite(expr: &mut IdedExpr, in_loop: bool) {
             rewrite_copied(&mut comprehension.loop_cond, true);
             rewrite_step(&mut comprehension.loop_step, &comprehension.accu_var);
             rewrite(&mut comprehension.result, in_loop);
+            // The result of a binding can be any value, and the interpreter copies it.
+            let is_charged = matches!(&comprehension.result.expr, Expr::Call(call) if allocates(&call.func_name));
+            if is_binding && !is_charged {
+                wrap(&mut comprehension.result, CHARGE_OPERAND);
+            }
         }
         Expr::Call(_) => rewrite_call(expr, in_loop),
     }
@@ -361,6 +448,8 @@ fn rewrite_step(step: &mut IdedExpr, accumulator: &str) {
         Expr::Call(CallExpr { func_name, target: None, args }) if func_name == operators::CONDITIONAL => {
             if let [condition, branches @ ..] = args.as_mut_slice() {
                 rewrite(condition, true);
+                // `filter` has a literal as its loop condition, so only an error in the predicate can end the loop early.
+                wrap(condition, CHARGE);
                 for branch in branches {
                     rewrite_step(branch, accumulator);
                 }
@@ -391,7 +480,8 @@ fn rewrite_call(expr: &mut IdedExpr, in_loop: bool) {
     }
     if name == "range" {
         call.args.iter_mut().for_each(|count| wrap(count, CHARGE_RANGE));
-    } else if name == "format" {
+    } else if name == "format" || name == "duration" {
+        // The error of `duration` contains its whole argument with escapes.
         call.target.as_deref_mut().into_iter().chain(&mut call.args).for_each(|value| wrap(value, CHARGE_FORMAT));
     } else if allocates(name) {
         let receiver = call.target.as_deref_mut().filter(|target| !is_namespace(target, name));
@@ -405,8 +495,11 @@ fn rewrite_call(expr: &mut IdedExpr, in_loop: bool) {
     }
     if COMPARISONS.contains(&name) {
         let [left, right] = call.args.as_mut_slice() else { return };
-        // A comparison takes as long as its smaller operand, a search as long as the right one.
+        // A comparison with a literal is fast, but a search is not.
         let is_simple = matches!(left.expr, Expr::Literal(_)) && name != operators::IN;
+        if !matches!(right.expr, Expr::Literal(_)) {
+            wrap(left, CHARGE);
+        }
         if !is_simple {
             wrap(right, CHARGE);
         }
@@ -431,8 +524,10 @@ fn charge_operands(call: &mut CallExpr) {
     let keeps_operands =
         call.args.iter().skip(usize::from(LOOKUPS.contains(&name))).any(|it| !matches!(it.expr, Expr::Literal(_)));
     for (index, operand) in call.target.as_deref_mut().into_iter().chain(&mut call.args).enumerate() {
-        let is_key = if index == 0 { name == operators::IN } else { LOOKUPS.contains(&name) };
-        if is_key || COPY_INTO_ERRORS.contains(&name) || keeps_operands && is_optional_lookup(operand) {
+        let is_searched = index == 0 && name == operators::IN;
+        if index > 0 && LOOKUPS.contains(&name) {
+            wrap(operand, CHARGE_KEY);
+        } else if is_searched || COPY_INTO_ERRORS.contains(&name) || keeps_operands && is_optional_lookup(operand) {
             wrap(operand, CHARGE_OPERAND);
         }
     }

@@ -15,6 +15,8 @@ use super::{error::Quoted, meter};
 const REGEX_BYTES: usize = 256 * 1024;
 /// Maximum length of a regular expression in bytes. Each class such as `\w` takes kilobytes before [`REGEX_BYTES`] applies.
 const MAX_PATTERN_BYTES: usize = 1_024;
+/// Maximum number of capture groups. A search needs memory for each group in each state.
+const MAX_GROUPS: usize = 32;
 /// Number of states per charged read. A search costs one read of the string for each group of this size.
 const STATES_PER_READ: usize = 4;
 /// Cost of a large class of characters in a pattern that ignores case. The compiler looks up each of up to a million characters.
@@ -33,6 +35,11 @@ impl Pattern {
         meter::spend(cost)?;
         let regex = RegexBuilder::new(pattern).size_limit(REGEX_BYTES).dfa_size_limit(REGEX_BYTES).build();
         let regex = regex.map_err(|error| failed(describe(pattern, &error)))?;
+        if regex.captures_len() > MAX_GROUPS + 1 {
+            return Err(failed(format!(
+                "the pattern must have at most {MAX_GROUPS} capture groups; use (?:...) instead"
+            )));
+        }
         Ok(Self { regex, states: regex_syntax::parse(pattern).map_or(usize::MAX, |tree| count_states(&tree)) })
     }
 

@@ -71,7 +71,7 @@ impl Program {
             parsed.map_err(|_| internal_error(source))?.map_err(|errors| syntax_error(source, errors))?;
         let check_result =
             catch_unwind(AssertUnwindSafe(|| check(&expr, &info, variables))).map_err(|_| internal_error(source))??;
-        meter::instrument(&mut expr);
+        meter::instrument(&mut expr, source);
         let CheckResult { references, result_type, may_take_long } = check_result;
         Ok(Self { source: source.to_owned(), expr, references, result_type, may_take_long })
     }
