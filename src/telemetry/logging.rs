@@ -92,8 +92,9 @@ pub fn subscriber<W>(
 where
     W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
 {
-    // kube logs each response with a status of 500 or more as an error, even one from a monitored Service. Callers report failed requests.
-    let quiet = if filter.contains("kube_client") { "" } else { ",kube_client::client::builder=off" };
+    // kube logs each response with a status of 500 or more as an error, even one from a monitored Service, and the body of each response that
+    // it can't parse. Callers report failed requests.
+    let quiet = if filter.contains("kube_client") { "" } else { ",kube_client::client=off" };
     let directives = EnvFilter::builder()
         .parse(format!("{filter}{quiet}"))
         .map_err(|error| LoggingError::Filter(filter.to_owned(), error))?;

@@ -305,6 +305,27 @@ fn oversized_event_does_not_hide_others() {
     });
 }
 
+/// The single quote hides the objects of the next line from an estimate of the whole response.
+#[test]
+fn watch_with_unusual_status_is_not_expanded() {
+    for status in [300, 600] {
+        let address = serve(move |_, stream| {
+            let object = widget("objects", &small_objects(3 * MEBIBYTE));
+            write!(
+                stream,
+                "HTTP/1.1 {status} X\r\nConnection: close\r\n\r\n\"\n{{\"type\":\"ADDED\",\"object\":{object}}}\n"
+            )
+        });
+        bounded(&format!("watch with status {status}"), || {
+            block_on(async {
+                let widgets = widgets(connect(address));
+                let events = widgets.watch(&WatchParams::default(), "0").await.unwrap();
+                assert!(events.try_collect::<Vec<_>>().await.unwrap_or_default().is_empty());
+            });
+        });
+    }
+}
+
 /// Reads a list whose first objects have 1 MiB. Returns the number of requests.
 fn read_list(large: usize, objects: usize) -> usize {
     let requests = Arc::new(AtomicUsize::new(0));
@@ -431,14 +452,78 @@ fn store_run() -> RunRef {
 }
 
 fn connect_store(address: SocketAddr) -> results::ObjectStoreClient {
-    let spec = json!({"url": "s3://soak/results", "endpoint": format!("http://{address}"), "secretName": "s"});
-    let keys = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"].map(|key| (key.to_owned(), "x".to_owned()));
+    connect_store_at("s3://soak/results", address)
+}
+
+fn connect_store_at(url: &str, address: SocketAddr) -> results::ObjectStoreClient {
+    let spec = json!({"url": url, "endpoint": format!("http://{address}"), "secretName": "s"});
+    let keys = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AZURE_STORAGE_ACCOUNT_KEY"]
+        .map(|key| (key.to_owned(), "eHh4".to_owned()));
     let client = TenantClient {
         client: request::bounded_client(Duration::from_secs(20), &Networks::allow_all()).unwrap(),
         networks: Networks::allow_all(),
     };
     let settings = StoreSettings { tenant_client: Some(client), ..StoreSettings::default() };
     results::connect(&serde_json::from_value(spec).unwrap(), Some(&keys.into()), &settings).unwrap()
+}
+
+/// Starts an object store without files that responds to each request for a list with the result of `list`.
+fn object_store_with_list(list: impl Fn(&str) -> String + Send + Sync + 'static) -> SocketAddr {
+    serve(move |target, stream| {
+        if !target.contains("prefix=") {
+            return stream.write_all(b"HTTP/1.1 404 Not Found\r\nConnection: close\r\n\r\n");
+        }
+        send_headers(stream)?;
+        stream.write_all(list(target).as_bytes())
+    })
+}
+
+/// While the parser reads the items of a list, it keeps all other elements.
+#[test]
+fn xml_response_of_object_store_is_not_expanded() {
+    let file = "<Contents><Key>k</Key><Size>1</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>";
+    for (tags, is_accepted) in [(39_900, true), (1_000_000, false)] {
+        let list = format!("<R>{file}<CommonPrefixes><Prefix>p</Prefix></CommonPrefixes>{}</R>", "x<a/>".repeat(tags));
+        let store = connect_store(object_store_with_list(move |_| list.clone()));
+        let result = bounded(&format!("list with {tags} tags"), || block_on(store.check_access(&store_run())));
+        assert_eq!(result.is_ok(), is_accepted, "{result:?}");
+    }
+}
+
+#[test]
+fn attributes_in_list_of_azure_are_not_expanded() {
+    let attributes: Vec<String> = (0..400_000).map(|number| format!("a{number}=''")).collect();
+    let list = format!("<R><Blobs><Blob><Metadata {}/></Blob></Blobs></R>", attributes.join(" "));
+    let store = connect_store_at("az://account/soak", object_store_with_list(move |_| list.clone()));
+    assert!(bounded("list with attributes", || block_on(store.check_access(&store_run()))).is_err());
+}
+
+/// The response to a deletion in Azure has parts, and the client keeps the headers of each.
+#[test]
+fn long_response_to_write_is_rejected() {
+    let write = |bytes| {
+        let store = connect_store(serve(move |_, stream| {
+            stream.write_all(b"HTTP/1.1 200 OK\r\nETag: a\r\nConnection: close\r\n\r\n")?;
+            stream.write_all(&vec![b'a'; bytes])
+        }));
+        block_on(store.write_file(&store_run(), "file", Vec::new())).is_ok()
+    };
+    assert_eq!([1_000, 100_000].map(write), [true, false]);
+}
+
+#[test]
+fn list_of_azure_is_read_in_small_pages() {
+    let (requested, requests) = std::sync::mpsc::channel();
+    let address = object_store_with_list(move |target| {
+        requested.send(target.to_owned()).unwrap();
+        let next = if target.contains("marker=2") { "" } else { "2" };
+        format!("<EnumerationResults><Blobs/><NextMarker>{next}</NextMarker></EnumerationResults>")
+    });
+    block_on(connect_store_at("az://account/soak/results", address).check_access(&store_run())).unwrap();
+    let requests: Vec<String> = requests.try_iter().collect();
+    let is_page =
+        |target: &String| target.contains("maxresults=500") && target.contains("prefix=results%2Fn%2Fr%2Fu%2Fa1%2F");
+    assert!(requests.len() == 2 && requests.iter().all(is_page), "{requests:?}");
 }
 
 #[test]

@@ -269,7 +269,8 @@ impl Service<Request<Body>> for LimitedService {
                 let body = match kind {
                     ResponseKind::Log if parts.status.is_success() => body.map_err(BoxError::from).boxed_unsync(),
                     ResponseKind::Proxy => body.map_err(BoxError::from).boxed_unsync(),
-                    ResponseKind::Watch if parts.status.is_success() => {
+                    // kube parses each line of a response as an event, unless the status is an error.
+                    ResponseKind::Watch if !(400..600).contains(&parts.status.as_u16()) => {
                         let memory = CacheMemory::for_current_task();
                         let mut events = EventBuffer { max_tree, remote, memory, ..EventBuffer::default() };
                         let chunks = body.into_data_stream().map_err(BoxError::from);

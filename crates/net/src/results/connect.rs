@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
+    fs, io,
     path::PathBuf,
     sync::{Arc, LazyLock},
     time::Duration,
@@ -10,11 +10,11 @@ use std::{
 
 use async_trait::async_trait;
 use futures::TryStreamExt;
-use hyper::body::Bytes;
+use hyper::{Method, body::Bytes};
 use object_store::{
     BackoffConfig, ClientOptions, RetryConfig,
     aws::{AmazonS3Builder, AmazonS3ConfigKey},
-    azure::{AzureConfigKey, MicrosoftAzureBuilder},
+    azure::{AzureConfigKey, MicrosoftAzure, MicrosoftAzureBuilder},
     client::{HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService},
     gcp::{GoogleCloudStorageBuilder, GoogleConfigKey},
     local::LocalFileSystem,
@@ -35,8 +35,12 @@ use soak_api::{
 /// Maximum duration of a request. Records have at most 512 KiB.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum length of a response from a tenant's object store, in bytes. Azure lists 5,000 files in one response.
+/// Maximum length of a response from a tenant's object store, in bytes.
 const MAX_RESPONSE: usize = 6 << 20;
+/// Maximum length of the response to a request that changes files, in bytes. Parsing it can take a hundred times as much memory.
+const MAX_WRITE_RESPONSE: usize = 64 << 10;
+/// Maximum number of tags and attributes in an XML response. The parser can need 300 bytes for each. S3 lists 1,000 files with up to 30 tags each.
+const MAX_XML_TAGS: usize = 40_000;
 /// Length to which the body of an error response is truncated, in bytes.
 const MAX_ERROR_BODY: usize = 4_096;
 /// Maximum length of the header `ETag` in bytes. An upload keeps this header for each of its parts.
@@ -93,12 +97,13 @@ pub fn connect(
     }
     let builder =
         StoreBuilder { spec, secret, connector: secret.and(settings.tenant_client.clone()).map(TenantConnector) };
-    let (store, prefix) = match scheme {
+    let mut azure = None;
+    let (store, prefix): (Store, _) = match scheme {
         "s3" => (builder.s3(bucket)?, prefix),
         "gs" => (builder.gs(bucket)?, prefix),
         "az" => {
             let (container, prefix) = prefix.split_once('/').unwrap_or((prefix, ""));
-            (builder.az(bucket, container)?, prefix)
+            (azure.insert(builder.az(bucket, container)?).clone(), prefix)
         }
         "file" => (file_store(settings)?, prefix),
         _ => {
@@ -110,7 +115,9 @@ pub fn connect(
     };
     let prefix = Path::parse(prefix.trim_matches('/'))
         .map_err(|error| StoreError::Permanent(format!("spec.results.objectStore.url: {}: {error}", spec.url)))?;
-    Ok(ObjectStoreClient::new(store, prefix, spec.url.clone()))
+    let mut client = ObjectStoreClient::new(store, prefix, spec.url.clone());
+    client.azure = azure;
+    Ok(client)
 }
 
 type Store = Arc<dyn object_store::ObjectStore>;
@@ -185,7 +192,7 @@ impl StoreBuilder<'_> {
         Ok(Arc::new(builder.build().map_err(|error| self.invalid_configuration(&error))?))
     }
 
-    fn az(&self, account: &str, container: &str) -> Result<Store, StoreError> {
+    fn az(&self, account: &str, container: &str) -> Result<Arc<MicrosoftAzure>, StoreError> {
         let mut builder =
             if self.secret.is_some() { MicrosoftAzureBuilder::new() } else { MicrosoftAzureBuilder::from_env() }
                 .with_account(account)
@@ -334,6 +341,8 @@ impl HttpService for TenantConnector {
             return Err(HttpError::new(HttpErrorKind::Request, refused));
         }
         let _permit = REQUESTS.acquire(&NAMESPACE.try_with(Clone::clone).unwrap_or_default()).await;
+        let limit = if request.method() == Method::GET { MAX_RESPONSE } else { MAX_WRITE_RESPONSE };
+        let is_list = request.uri().query().is_some_and(|query| query.contains("prefix="));
         let (parts, body) = HttpService::call(&self.0.client, request).await?.into_parts();
         if parts.headers.get("etag").is_some_and(|tag| tag.len() > MAX_ETAG) {
             return Err(HttpError::new(HttpErrorKind::Decode, TooLarge { limit: MAX_ETAG }));
@@ -344,10 +353,14 @@ impl HttpService for TenantConnector {
                 input.push(&chunk[..MAX_ERROR_BODY - input.len()]).await.map_err(out_of_memory)?;
                 break;
             }
-            if input.len() + chunk.len() > enforced(MAX_RESPONSE) {
-                return Err(HttpError::new(HttpErrorKind::Decode, TooLarge { limit: MAX_RESPONSE }));
+            if input.len() + chunk.len() > enforced(limit) {
+                return Err(HttpError::new(HttpErrorKind::Decode, TooLarge { limit }));
             }
             input.push(&chunk).await.map_err(out_of_memory)?;
+        }
+        if is_list && input.as_ref().split(|byte| b"<=".contains(byte)).nth(enforced(MAX_XML_TAGS)).is_some() {
+            let message = format!("the response has more than {MAX_XML_TAGS} XML tags and attributes");
+            return Err(HttpError::new(HttpErrorKind::Decode, io::Error::other(message)));
         }
         input.prepare().await.map_err(out_of_memory)?;
         Ok(HttpResponse::from_parts(parts, Bytes::from_owner(input).into()))

@@ -9,7 +9,11 @@ use futures::{
 };
 use hyper::body::Bytes;
 use object_store::{
-    Error, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions, buffered::BufWriter, path::Path,
+    Error, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions,
+    azure::MicrosoftAzure,
+    buffered::BufWriter,
+    list::{PaginatedListOptions, PaginatedListStore},
+    path::Path,
 };
 use regex::Regex;
 use serde_json::Value;
@@ -32,6 +36,8 @@ use soak_api::{
 const MAX_FILE: u64 = 1 << 20;
 /// Maximum memory of a list of files, in bytes.
 const MAX_LIST: usize = 8 << 20;
+/// Number of files in one list response of Azure. The default of 5,000 files would exceed the limit for XML responses.
+const AZURE_PAGE_SIZE: usize = 500;
 /// Length of the parts of an upload, in bytes. Stores require at least 5 MiB.
 const PART_SIZE: usize = 5 << 20;
 
@@ -48,6 +54,8 @@ pub(super) const INDEX_FILE: &str = "index.json";
 #[derive(Clone)]
 pub struct ObjectStoreClient {
     pub(super) store: Arc<dyn ObjectStore>,
+    /// Same client as `store` if the store is Azure Blob Storage.
+    pub(super) azure: Option<Arc<MicrosoftAzure>>,
     prefix: Path,
     /// URL for messages.
     url: String,
@@ -61,8 +69,22 @@ impl fmt::Debug for ObjectStoreClient {
 
 impl ObjectStoreClient {
     /// Creates a client. `url` appears in messages.
-    pub fn new(store: Arc<dyn ObjectStore>, prefix: Path, place: String) -> Self {
-        Self { store, prefix, url: place }
+    pub fn new(store: Arc<dyn ObjectStore>, prefix: Path, url: String) -> Self {
+        Self { store, azure: None, prefix, url }
+    }
+
+    /// Returns the files below a directory.
+    fn list(&self, directory: &Path) -> BoxStream<'_, Result<ObjectMeta, Error>> {
+        let Some(azure) = &self.azure else { return self.store.list(Some(directory)) };
+        let first = PaginatedListOptions { max_keys: Some(AZURE_PAGE_SIZE), ..PaginatedListOptions::default() };
+        let read_page = move |(prefix, options): (String, Option<PaginatedListOptions>)| async move {
+            let Some(options) = options else { return Ok::<_, Error>(None) };
+            let page = azure.list_paginated(Some(&prefix), options.clone()).await?;
+            let token = page.page_token.filter(|token| !token.is_empty());
+            let next = token.map(|token| PaginatedListOptions { page_token: Some(token), ..options });
+            Ok(Some((stream::iter(page.result.objects).map(Ok), (prefix, next))))
+        };
+        stream::try_unfold((format!("{directory}/"), Some(first)), read_page).try_flatten().boxed()
     }
 
     /// Returns the directory of a namespace.
@@ -92,7 +114,7 @@ impl ObjectStoreClient {
             Err(error) => return Err(store_error(&context, &error)),
         }
         // The response for a missing bucket is the same as for a missing file, except for lists.
-        let mut files = self.store.list(Some(&self.attempt_directory(run)));
+        let mut files = self.list(&self.attempt_directory(run));
         with_timeout(async { files.try_next().await }).await.map(|_| ()).map_err(|error| store_error(&context, &error))
     }
 
@@ -223,7 +245,7 @@ impl ObjectStoreClient {
         directory: &Path,
         mut take: impl FnMut(ObjectMeta) -> bool,
     ) -> Result<bool, StoreError> {
-        let mut files = self.store.list(Some(directory));
+        let mut files = self.list(directory);
         let read = async {
             while let Some(file) = files.try_next().await? {
                 if !take(file) {

@@ -108,9 +108,10 @@ impl WatchState {
         self.list_leases.remove(&number);
     }
 
-    /// Returns the memory of the objects in bytes.
-    pub(super) const fn bytes(&self) -> usize {
-        self.bytes
+    /// Returns the memory of the objects that [`objects`](Self::objects) returns, in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        let known = if self.listing.is_some() { self.replaced_bytes } else { self.bytes };
+        known + self.assumed.bytes()
     }
 
     pub(super) fn objects(&self) -> Result<Option<Vec<Arc<DynamicObject>>>, String> {
@@ -206,6 +207,12 @@ impl WatchState {
         matches!(failure.class, Class::Forbidden | Class::NotFound) && !self.confirmed
     }
 
+    /// Returns whether the service account can't watch the objects because of a missing permission.
+    fn is_denied(&self) -> bool {
+        let class = self.failure.as_ref().map(|failure| failure.class);
+        class == Some(Class::ImpersonationDenied) || class == Some(Class::Forbidden) && self.confirmed
+    }
+
     /// Handles an event. Returns the runs to wake.
     pub(super) fn handle_event(
         &mut self,
@@ -223,6 +230,8 @@ impl WatchState {
     fn apply_event(&mut self, event: Result<Event<DynamicObject>, ApiFailure>, types: &TypeMeta) -> Vec<RunRef> {
         let event = match event {
             Ok(event) => event,
+            // Access must stay denied during an outage, because the watch contains objects from responses to other service accounts.
+            Err(_) if self.is_denied() => return Vec::new(),
             Err(failure) => {
                 let same = self.failure.as_ref().is_some_and(|old| old.class == failure.class);
                 let confirmed = self.confirmation.add(failure.class);
@@ -572,6 +581,9 @@ mod tests {
         assert!(matches!(state.lookup("a"), Lookup::Failed { transient: false, .. }));
         let runs = state.handle_event(Err(ApiFailure::definite(Class::Forbidden, "denied")), &types());
         assert!(runs.is_empty(), "the runs are woken once");
+        state.assume("a", ResponseState::Object(&object("a", "9")), &types());
+        state.handle_event(Err(ApiFailure::definite(Class::Transient, "timeout")), &types());
+        assert!(matches!(state.lookup("a"), Lookup::Failed { .. }), "an outage shows the object of another account");
     }
 
     #[tokio::test(start_paused = true)]
@@ -593,7 +605,7 @@ mod tests {
         let bytes = state.bytes;
         for _ in 0..2 {
             state.handle_event(Ok(Event::Init), &types());
-            assert_eq!(state.replaced_bytes, bytes);
+            assert_eq!((state.replaced_bytes, state.bytes()), (bytes, bytes));
         }
     }
 
