@@ -380,6 +380,8 @@ fn run_with_low_priority(work: &mut (dyn FnMut() + Send)) {
             work();
         };
         thread::scope(|scope| scope.spawn(work).join()).unwrap_or_else(|panic| resume_unwind(panic));
+        // The task keeps its processor while it waits. This limits the number of tasks that continue after the timeout.
+        runtime.block_on(fair::reclaim_thread());
     });
 }
 

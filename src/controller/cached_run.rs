@@ -119,7 +119,8 @@ impl ScheduledRun {
         let kind = SoakSchedule::kind(&());
         let group = |it: &&OwnerReference| it.api_version.split('/').next() == Some(&*SoakSchedule::group(&()));
         let mut owners = metadata.owner_references.iter().filter(|it| it.controller == Some(true) && it.kind == kind);
-        let owner = owners.find(group)?;
+        // The API server doesn't limit the length of these fields.
+        let owner = owners.find(group).filter(|owner| owner.name.len() + owner.uid.len() <= 512)?;
         Some(Self {
             name: owner.name.clone(),
             uid: owner.uid.clone(),

@@ -247,6 +247,8 @@ async fn update_run_gauges(store: Store<CachedRun>, ctx: Arc<ControllerContext>)
         is_synced = is_synced || futures::FutureExt::now_or_never(store.wait_until_ready()).is_some();
         ctx.health.set_ready(CACHES, is_synced && ctx.clusters.operator_cluster().pods.is_synced());
         let mut counts: BTreeMap<&'static str, u64> = RunPhase::ALL.iter().map(|phase| (phase.as_str(), 0)).collect();
+        // A task can recreate the cache of a deleted run. The keys are read before the runs, so that a new run keeps its cache.
+        let cached: Vec<String> = ctx.caches.0.lock().keys().cloned().collect();
         let mut current = BTreeMap::new();
         for run in store.state() {
             *counts.entry(run.phase().as_str()).or_default() += 1;
@@ -259,11 +261,12 @@ async fn update_run_gauges(store: Store<CachedRun>, ctx: Arc<ControllerContext>)
         if is_synced {
             for (uid, (namespace, name)) in &known {
                 if !current.contains_key(uid) {
-                    ctx.caches.remove(uid);
                     ctx.metrics
                         .remove_run(namespace.as_deref().unwrap_or_default(), name.as_deref().unwrap_or_default());
                 }
             }
+            cached.iter().filter(|uid| !current.contains_key(*uid)).for_each(|uid| ctx.caches.remove(uid));
+            ctx.mutex_waiters.retain(|uid| current.contains_key(uid));
             known = current;
         }
     }

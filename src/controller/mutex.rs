@@ -41,6 +41,14 @@ impl MutexWaiters {
         self.0.lock().entry(key).or_default().insert((run.name_any(), run.uid().unwrap_or_default()));
     }
 
+    /// Removes the runs for whose UID `exists` returns false.
+    pub fn retain(&self, exists: impl Fn(&str) -> bool) {
+        self.0.lock().retain(|_, waiters| {
+            waiters.retain(|(_, uid)| exists(uid));
+            !waiters.is_empty()
+        });
+    }
+
     fn take(&self, namespace: &str, name: &str) -> BTreeSet<Waiter> {
         self.0.lock().remove(&(namespace.to_owned(), name.to_owned())).unwrap_or_default()
     }

@@ -43,6 +43,8 @@ use soak_plan::{ObjectEvent, ObjectEventType};
 const TIMEOUT: Duration = Duration::from_mins(2);
 /// Interval in which a slow reconcile checks whether its object still exists.
 const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Minimum time for which the tasks of a deleted object can continue.
+const TASK_GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// Maximum length of the error for an invalid object, in bytes.
 const MAX_ERROR: usize = 1_024;
 /// Delays after conflicts.
@@ -111,6 +113,14 @@ impl<C: Default> Caches<C> {
 
     pub(super) fn remove(&self, uid: &str) {
         self.0.lock().remove(uid);
+    }
+
+    /// Waits until a cache was removed, and then long enough for the last requests of its object, such as a notification.
+    pub(super) async fn wait_until_removed(&self, uid: &str, cache: &Arc<C>) {
+        while self.0.lock().get(uid).is_some_and(|known| Arc::ptr_eq(known, cache)) {
+            tokio::time::sleep(TASK_GRACE_PERIOD).await;
+        }
+        tokio::time::sleep(TASK_GRACE_PERIOD).await;
     }
 }
 
@@ -201,9 +211,9 @@ fn remove_caches<K: Resource<DynamicType = ()> + Clone + 'static, C: Default>(
 
 async fn reconcile<R: Reconciler>(object: Arc<R::Object>, driver: Arc<Driver<R>>) -> Result<Action, ReconcileError> {
     let Driver { reconciler, store } = &*driver;
-    let turn = reconciler.acquire_turn(&object).await?;
-    // The object may have changed while it waited for its turn.
-    let Some(object) = store.get(&ObjectRef::from_obj(&*object)) else { return Ok(Action::await_change()) };
+    let Some((turn, object)) = wait_for_turn(&**reconciler, store, object).await? else {
+        return Ok(Action::await_change());
+    };
     let cache = reconciler.caches().get(object.meta().uid.as_deref().unwrap_or_default());
     let failures: &ReconcileFailures = (*cache).as_ref();
     if let Some(rest) = failures.remaining_backoff(object.meta()) {
@@ -225,6 +235,27 @@ async fn reconcile<R: Reconciler>(object: Arc<R::Object>, driver: Arc<Driver<R>>
         result = run_guarded(reconciler.controller(), turn.namespace.clone(), work) => result,
         // Tenants can remove finalizers. A deleted object no longer counts towards their limits, so it must not keep memory.
         () = wait_until_deleted(store, &*object) => Ok(Action::await_change()),
+    }
+}
+
+/// Waits for a turn. Returns it with the latest version of the object, or `None` if the object was deleted.
+async fn wait_for_turn<R: Reconciler>(
+    reconciler: &R,
+    store: &Store<R::Object>,
+    mut object: Arc<R::Object>,
+) -> Result<Option<(Turn, Arc<R::Object>)>, ReconcileError> {
+    loop {
+        let turn = tokio::select! {
+            biased;
+            turn = reconciler.acquire_turn(&object) => turn?,
+            () = wait_until_deleted(store, &*object) => return Ok(None),
+        };
+        let Some(latest) = store.get(&ObjectRef::from_obj(&*object)) else { return Ok(None) };
+        // The turn has memory only for the spec with which it was requested.
+        if (&latest.meta().uid, latest.meta().generation) == (&object.meta().uid, object.meta().generation) {
+            return Ok(Some((turn, latest)));
+        }
+        object = latest;
     }
 }
 
@@ -370,7 +401,11 @@ mod tests {
     use tokio::{sync::mpsc, task::block_in_place, time::timeout};
 
     use super::*;
-    use crate::controller::test_operator::{self, watch};
+    use crate::controller::{
+        cached_run::CachedRun,
+        soakrun::RunController,
+        test_operator::{self, watch},
+    };
 
     #[test]
     fn object_backs_off_after_error_until_change_or_success() {
@@ -424,6 +459,35 @@ mod tests {
             assert_eq!(next().await.as_deref(), Some("busy"));
         }
         operator.abort();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn tasks_end_after_their_cache_is_removed() {
+        let caches = Caches::<()>::default();
+        let cache = caches.get("u");
+        let ends = || timeout(3 * TASK_GRACE_PERIOD, caches.wait_until_removed("u", &cache));
+        assert!(ends().await.is_err());
+        caches.remove("u");
+        // Another task can create a cache with the same UID.
+        caches.get("u");
+        assert!(ends().await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn turn_belongs_to_latest_spec_of_existing_object() {
+        let endless = |_| std::future::ready(watch(Vec::new(), stream::empty()));
+        let controller = RunController::new(test_operator::start(endless).await.ctx, 1);
+        let run = |generation: i64| -> CachedRun {
+            let metadata = json!({"name": "a", "namespace": "waiting", "uid": "u", "generation": generation});
+            serde_json::from_value(json!({"metadata": metadata, "spec": {}})).unwrap()
+        };
+        let (store, mut writer) = kube::runtime::reflector::store();
+        writer.apply_watcher_event(&Event::Apply(run(2)));
+        let (_only_turn, latest) = wait_for_turn(&controller, &store, Arc::new(run(1))).await.unwrap().unwrap();
+        assert_eq!(latest.meta().generation, Some(2));
+        writer.apply_watcher_event(&Event::Delete(run(2)));
+        let waiting = timeout(TIMEOUT / 2, wait_for_turn(&controller, &store, latest)).await;
+        assert!(matches!(waiting, Ok(Ok(None))), "the reconcile keeps the deleted object");
     }
 
     #[tokio::test]

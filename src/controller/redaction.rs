@@ -7,7 +7,7 @@
 use std::{
     collections::{BTreeSet, HashMap},
     io::{self, Read, Write},
-    sync::{Arc, Weak},
+    sync::{Arc, LazyLock, Weak},
     time::Duration,
 };
 
@@ -22,7 +22,7 @@ use tracing::warn;
 use super::{ControllerContext, observe::run_identity};
 use soak_actions::steps::RunIdentity;
 use soak_api::{SoakRun, SoakRunSpec, limits, records::digest, status::OutputValue, text};
-use soak_net::{cluster::object::is_path_segment, memory::CacheMemory};
+use soak_net::{cluster::object::is_path_segment, fair::FairSemaphore, memory::CacheMemory};
 use soak_plan::{StepObservation, observations::MAX_OBSERVED_MESSAGE};
 
 /// Replacement for a value.
@@ -45,6 +45,9 @@ const SECRET_TTL: Duration = Duration::from_mins(1);
 /// Interval between two requests for memory.
 const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// Permits for tasks that read Secrets. Each task keeps up to [`MAX_BYTES`].
+static READERS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(32));
+
 /// Replaces the values of Secrets. Clones share the values.
 #[derive(Clone, Default)]
 pub struct Redactor(Arc<SecretValues>);
@@ -61,20 +64,37 @@ struct SecretValues {
 pub struct Redactors(Mutex<HashMap<(String, String), Weak<SecretValues>>>);
 
 impl Redactors {
-    /// Returns the redactor for these values. Waits until the namespace has memory for it.
-    async fn get(&self, namespace: &str, values: Vec<ByteString>) -> Redactor {
-        let key = (namespace.to_owned(), digest(&json!(values).to_string()));
+    /// Returns the redactor for the values that `read` returns, and whether it could read all Secrets. Waits until the namespace has
+    /// memory for the redactor.
+    async fn get<F>(&self, namespace: &str, read: impl Fn() -> F) -> (Redactor, bool)
+    where
+        F: Future<Output = (Vec<ByteString>, bool)>,
+    {
         let mut memory = CacheMemory::for_namespace(namespace);
         loop {
-            if let Some(known) = self.0.lock().get(&key).and_then(Weak::upgrade) {
-                return Redactor(known);
+            let reader = READERS.acquire(namespace).await;
+            let (values, complete) = read().await;
+            let (key, bytes) = ((namespace.to_owned(), digest(&json!(values).to_string())), estimate_memory(&values));
+            if let Some(known) = self.find(&key) {
+                return (known, complete);
             }
-            if memory.resize(estimate_memory(&values)).is_ok() {
-                break;
+            if memory.resize(bytes).is_ok() {
+                return (self.insert(key, Redactor::with_memory(values, memory)), complete);
             }
-            sleep(MEMORY_POLL_INTERVAL).await;
+            // The values don't count towards any limit, so the task reads them again when it has the memory.
+            drop((values, reader));
+            let _ = memory.resize(0);
+            while self.find(&key).is_none() && memory.resize(bytes).is_err() {
+                sleep(MEMORY_POLL_INTERVAL).await;
+            }
         }
-        let redactor = Redactor::with_memory(values, memory);
+    }
+
+    fn find(&self, key: &(String, String)) -> Option<Redactor> {
+        self.0.lock().get(key).and_then(Weak::upgrade).map(Redactor)
+    }
+
+    fn insert(&self, key: (String, String), redactor: Redactor) -> Redactor {
         let mut redactors = self.0.lock();
         redactors.retain(|_, known| known.strong_count() > 0);
         redactors.insert(key, Arc::downgrade(&redactor.0));
@@ -270,13 +290,20 @@ pub async fn load_for(
         return redactor;
     }
     let names = secret_names();
+    let (redactor, complete) = ctx.redactors.get(&identity.namespace, || read_values(ctx, identity, &names)).await;
+    cache.set_redactor(redactor.clone(), complete);
+    redactor
+}
+
+/// Returns the values of Secrets, and whether all Secrets could be read.
+async fn read_values(ctx: &ControllerContext, identity: &RunIdentity, names: &[String]) -> (Vec<ByteString>, bool) {
     let (mut values, mut complete) = (Vec::new(), true);
     if !names.is_empty()
         && let Ok(client) = ctx.clusters.operator_cluster().clients.client(&identity.account())
     {
         let secrets: Api<Secret> = Api::namespaced(client, &identity.namespace);
         let mut bytes = 0;
-        for name in &names {
+        for name in names {
             match secrets.get_opt(name).await {
                 Ok(found) => {
                     let found: Vec<ByteString> =
@@ -299,9 +326,7 @@ pub async fn load_for(
             }
         }
     }
-    let redactor = ctx.redactors.get(&identity.namespace, values).await;
-    cache.set_redactor(redactor.clone(), complete);
-    redactor
+    (values, complete)
 }
 
 /// Returns the names of the Secrets to which a spec refers.
@@ -418,8 +443,10 @@ mod tests {
         let secret = |number: usize| vec![ByteString(format!("{number}\n{}", line.repeat(4_000)).into_bytes())];
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let (redactors, mut kept) = (Redactors::default(), Vec::new());
-        let get = |namespace: &str, number: usize| {
-            let redactor = redactors.get(namespace, secret(number));
+        let start =
+            |namespace, number: usize| redactors.get(namespace, move || std::future::ready((secret(number), true)));
+        let get = |namespace, number: usize| {
+            let redactor = async move { start(namespace, number).await.0 };
             runtime.block_on(async { tokio::time::timeout(MEMORY_POLL_INTERVAL * 4, redactor).await.ok() })
         };
         let equal = allocation_counter::measure(|| kept.extend((0..10).map(|_| get("redacting", 0).unwrap())));
@@ -428,6 +455,11 @@ mod tests {
             allocation_counter::measure(|| kept.extend((0..100).map_while(|number| get("redacting", number))));
         assert!(usize::try_from(different.bytes_current).unwrap() < *BUDGET / 4, "{different:?}");
         assert!(kept.len() < 110, "runs wait for memory");
+        let waiting = futures::future::join_all((200..250).map(|number| start("redacting", number)));
+        let waiting = allocation_counter::measure(|| {
+            assert!(runtime.block_on(async { tokio::time::timeout(MEMORY_POLL_INTERVAL, waiting).await }).is_err());
+        });
+        assert!(waiting.bytes_max < 16 << 20, "waiting tasks keep their values: {waiting:?}");
         assert!(get("victim", 0).is_some());
         drop(kept);
         assert!(get("redacting", 99).is_some_and(|redactor| redactor.redact(line.trim().into()) == REDACTED));

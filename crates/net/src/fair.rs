@@ -10,16 +10,20 @@ use std::{
     sync::{Arc, LazyLock, Weak},
     task::ready,
     thread::available_parallelism,
+    time::Duration,
 };
 
 use parking_lot::Mutex;
-use tokio::{sync::Notify, task::JoinHandle};
+use tokio::{sync::Notify, task::JoinHandle, time::timeout};
 
 use crate::memory;
 
 /// Maximum number of threads that tasks of tenants block at the same time. The runtime has 512 threads for this purpose, and stops if none
 /// is free.
 const MAX_BLOCKED_THREADS: usize = 256;
+
+/// Maximum time that a task waits for a thread of its namespace after a long operation.
+const RECLAIM_TIMEOUT: Duration = Duration::from_secs(1);
 
 static BLOCKED_THREADS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_BLOCKED_THREADS));
 
@@ -107,10 +111,23 @@ pub(crate) fn is_on_own_thread() -> bool {
     is_own
 }
 
-/// Counts the thread of the current task as blocked until the task yields, so that other tasks of the namespace can run. If the namespace
+/// Counts the thread of the current task as blocked until [`reclaim_thread`], so that other tasks of the namespace can run. If the namespace
 /// blocks too many threads, nothing changes, and its other tasks have to wait.
 pub fn release_thread() {
     TURN.set(TURN.take().map(|turn| BLOCKED_THREADS.try_acquire(turn.namespace()).unwrap_or(turn)));
+}
+
+/// Waits until the task has one of the threads of its namespace again after [`release_thread`]. The caller must block its thread on this
+/// future.
+pub async fn reclaim_thread() {
+    let Some(mut turn) = TURN.take() else { return };
+    // If the namespace can block no more threads, the tasks on its own threads are waiting for this task.
+    if Arc::ptr_eq(&turn.semaphore.0, &BLOCKED_THREADS.0) && BLOCKED_THREADS.try_acquire(turn.namespace()).is_some() {
+        // The tasks on these threads can be waiting for a lock that this task holds.
+        let own = timeout(RECLAIM_TIMEOUT, TASK_THREADS.acquire(turn.namespace())).await;
+        turn = own.unwrap_or(turn);
+    }
+    TURN.set(Some(turn));
 }
 
 /// Semaphore that shares its permits between namespaces by the rule of [`may_take`]. Clones share the permits.
@@ -238,15 +255,11 @@ impl Drop for FairPermit {
 
 #[cfg(test)]
 mod tests {
-    use std::{
-        sync::mpsc,
-        time::{Duration, Instant},
-    };
+    use std::{sync::mpsc, time::Instant};
 
     use tokio::{
-        runtime::Builder,
+        runtime::{Builder, Handle},
         task::{block_in_place, yield_now},
-        time::timeout,
     };
 
     use super::*;
@@ -280,6 +293,23 @@ mod tests {
             drop(respond);
             assert!(done.is_ok(), "the victim waits for a thread");
         });
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn task_counts_towards_its_namespace_after_long_operation() {
+        let held = || TASK_THREADS.0.state.lock().held.get("returning").copied();
+        let work = run_for_namespace("returning".into(), async move {
+            block_in_place(|| {
+                release_thread();
+                assert_eq!(held(), None);
+                // Other tests can use all threads for longer than the timeout.
+                (0..30).any(|_| {
+                    Handle::current().block_on(reclaim_thread());
+                    held() == Some(1)
+                })
+            })
+        });
+        assert!(tokio::spawn(work).await.unwrap());
     }
 
     #[test]

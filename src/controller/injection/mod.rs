@@ -36,7 +36,7 @@ use super::{
 use cache::InjectionCache;
 use effects::PerformResult;
 use soak_actions::faults::{self, InjectionIdentity};
-use soak_api::{FailureInjection, FailureInjectionStatus};
+use soak_api::{FailureInjection, FailureInjectionStatus, limits::MAX_TREE};
 use soak_engine::injection::{self, InjectionDecision};
 use soak_net::{
     clock,
@@ -44,6 +44,7 @@ use soak_net::{
 };
 use soak_plan::{
     PlanError,
+    expr::MAX_TOTAL_SOURCE_BYTES,
     injection::{InjectionObservations, InjectionPlan, RecoveryState},
 };
 
@@ -157,7 +158,9 @@ impl Reconciler for InjectionContext {
             return Ok(Turn { namespace: fair::namespace_for_reverts(&namespace), _permits: vec![permit] });
         }
         let permit = self.preparation_permits.acquire(&namespace).await;
-        let memory = super::acquire_spec_memory(&namespace, cached.parsed_size()).await;
+        // A parsed expression takes up to 80 times as much memory as its source.
+        let plan_bytes = 80 * cached.parsed_size().min(MAX_TOTAL_SOURCE_BYTES);
+        let memory = soak_net::memory::acquire(&namespace, cached.parsed_size().min(MAX_TREE) + plan_bytes).await;
         Ok(Turn { namespace, _permits: vec![permit, memory] })
     }
 

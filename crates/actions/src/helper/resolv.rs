@@ -37,11 +37,15 @@ fn read_file(root: &Path, path: &str) -> io::Result<String> {
     // Opening a device or a named pipe can have side effects or block, so the type is checked before the file is opened.
     let flags = OFlags::PATH | OFlags::CLOEXEC;
     let file: File = openat2(File::open(root)?, path, flags, Mode::empty(), ResolveFlags::IN_ROOT)?.into();
-    if !file.metadata()?.is_file() {
+    let metadata = file.metadata()?;
+    if !metadata.is_file() {
         return Err(io::Error::other(format!("/{path} of the container is not a regular file")));
     }
     let mut text = String::new();
-    File::open(format!("/proc/self/fd/{}", file.as_raw_fd()))?.take(MAX_BYTES).read_to_string(&mut text)?;
+    // Reading a kernel file such as `/proc/kmsg` can block. These files report a length of 0.
+    if metadata.len() > 0 {
+        File::open(format!("/proc/self/fd/{}", file.as_raw_fd()))?.take(MAX_BYTES).read_to_string(&mut text)?;
+    }
     Ok(text)
 }
 
@@ -79,6 +83,11 @@ mod tests {
         let servers: Vec<String> = parse_servers(text).iter().map(ToString::to_string).collect();
         assert_eq!(servers, ["10.96.0.10", "fd00::a", "fe80::1"]);
         assert!(parse_servers("").is_empty());
+    }
+
+    #[test]
+    fn file_of_kernel_is_not_read() {
+        assert_eq!(read_file(Path::new("/proc"), "uptime").unwrap(), "");
     }
 
     #[test]
