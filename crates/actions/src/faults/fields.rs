@@ -21,8 +21,8 @@ use soak_plan::{
     injection::{
         EntryObservation,
         fields::{
-            FieldState, field_state, guard_operations, inject_operations, is_adopted, is_left_behind, is_overwritten,
-            is_removed, patched_fields, revert_operations,
+            FieldState, field_state, guard_operations, has_changed_alternative, inject_operations, is_adopted,
+            is_left_behind, is_overwritten, is_removed, patched_fields, revert_operations,
         },
     },
 };
@@ -187,8 +187,8 @@ pub(super) async fn inject(
     EntryObservation::Retrying { message: format!("{} changes too often", entry.target.title()) }
 }
 
-fn find_left_behind<'a>(fields: &'a [FieldChange], object: &Value) -> Option<&'a FieldChange> {
-    run_blocking(|| fields.iter().find(|field| is_left_behind(field, object)))
+fn find_left_behind<'a>(fields: &'a [FieldChange], unreverted: &Value, object: &Value) -> Option<&'a FieldChange> {
+    run_blocking(|| fields.iter().find(|field| is_left_behind(field, unreverted, object)))
 }
 
 /// Returns how the fault ended, or `None` while the object contains any part of it.
@@ -200,7 +200,8 @@ pub(super) async fn check(
     match look_up_target(ctx, entry).await.ok()? {
         TargetLookup::Missing(message) => Some(EntryObservation::Ended { by_client: false, message }),
         TargetLookup::Object(_, object)
-            if revert_operations(fields, &object).is_empty() && find_left_behind(fields, &object).is_none() =>
+            if revert_operations(fields, &object).is_empty()
+                && find_left_behind(fields, &object, &object).is_none() =>
         {
             let title = entry.target.title();
             let message = match fields.iter().find(|field| is_overwritten(field, &object)) {
@@ -222,7 +223,7 @@ pub(super) async fn revert(
     let mut last_error = String::from("the object changes too often");
     let mut rejected_version = None;
     let mut has_patched = false;
-    let mut accepted_operations = Vec::new();
+    let (mut accepted_operations, mut unreverted) = (Vec::new(), None);
     for attempt in 0..MAX_ATTEMPTS {
         let (target, object) = match look_up_target(ctx, entry).await {
             Ok(TargetLookup::Object(target, object)) => (target, object),
@@ -244,7 +245,9 @@ pub(super) async fn revert(
             {
                 continue;
             }
-            if let Some(FieldChange { path, .. }) = find_left_behind(fields, &object) {
+            if let Some(FieldChange { path, .. }) =
+                find_left_behind(fields, unreverted.as_ref().unwrap_or(&object), &object)
+            {
                 let message = format!(
                     "another client renamed or changed a list item of {path}; restore its previous value yourself"
                 );
@@ -272,8 +275,19 @@ pub(super) async fn revert(
         // The object has not changed, so the API server rejects the previous values themselves.
         if rejected_version.as_ref() == Some(&object["metadata"]["resourceVersion"]) {
             let path = operations[0]["path"].as_str().unwrap_or_default();
+            if has_changed_alternative(fields, &object) {
+                let message = format!("another client set a field that conflicts with the previous value of {path}");
+                return EntryObservation::TargetModified { message };
+            }
+            // The changes of the other client are invalid without the fields of the fault, such as the handler of a probe.
+            if is_adopted(fields, &object) {
+                let message = format!(
+                    "the fault added {path}, and another client changed it; remove the field unless you need it"
+                );
+                return EntryObservation::Irreversible { message };
+            }
             let message = format!(
-                "the API server refuses to restore {path}: {last_error}; set the field to another value or delete {}",
+                "the API server refuses to restore {path}; set the field to another value or delete {}: {last_error}",
                 entry.target.title()
             );
             return EntryObservation::Refused { message };
@@ -293,7 +307,7 @@ pub(super) async fn revert(
             Ok(()) if soak_api::test_switches::is_disabled("read-back") => {
                 return EntryObservation::Reverted { message: String::new() };
             }
-            Ok(()) => accepted_operations = operations,
+            Ok(()) => (accepted_operations, unreverted) = (operations, unreverted.or(Some(object))),
             Err(failure) if is_test_failure(&failure) => {
                 if failure.class == Class::Invalid {
                     rejected_version = Some(object["metadata"]["resourceVersion"].clone());
@@ -323,6 +337,7 @@ mod tests {
 
     /// Injects or reverts a patch fault on an API server that `respond` implements. The status was confirmed some time ago.
     async fn perform(
+        field: FieldChange,
         reverts: bool,
         age: Duration,
         state: EntryState,
@@ -355,9 +370,21 @@ mod tests {
         };
         let [api_version, kind, namespace, name, uid] = ["v1", "ConfigMap", namespace, "x", "u"].map(str::to_owned);
         let target = ObjectRef { api_version, kind, namespace, name, uid };
-        let fields = vec![FieldChange::new("/data/mode".into(), Some(json!("good")), Some(json!("bad")))];
+        let fields = [field];
         let entry = JournalEntry { target, state, ..JournalEntry::default() };
         if reverts { revert(&ctx, &entry, "", &fields).await } else { inject(&ctx, &entry, "", &fields).await }
+    }
+
+    fn mode() -> FieldChange {
+        FieldChange::new("/data/mode".into(), Some(json!("good")), Some(json!("bad")))
+    }
+
+    /// Returns a server that has an object with this data, and rejects all patches.
+    fn reject_patches(data: Value) -> impl Fn(&Request<Body>) -> Option<Value> {
+        move |request| {
+            let rejection = json!({"kind": "Status", "status": "Failure", "code": 422, "reason": "Invalid", "message": "may only decrease"});
+            Some(if request.method() == http::Method::PATCH { rejection } else { config_map(&data) })
+        }
     }
 
     fn config_map(data: &Value) -> Value {
@@ -369,7 +396,7 @@ mod tests {
         let respond = |request: &Request<Body>| {
             (request.uri().path() == "/api/v1/namespaces/n/configmaps/x").then(|| config_map(&json!({"mode": "good"})))
         };
-        perform(false, age, EntryState::Planned, "n", respond).await
+        perform(mode(), false, age, EntryState::Planned, "n", respond).await
     }
 
     #[tokio::test]
@@ -383,15 +410,19 @@ mod tests {
 
     #[tokio::test]
     async fn revert_that_api_server_rejects_says_how_to_end_it() {
-        let respond = |request: &Request<Body>| {
-            let is_patch = request.method() == http::Method::PATCH;
-            let rejection = json!({"kind": "Status", "status": "Failure", "code": 422, "reason": "Invalid", "message": "may only decrease"});
-            Some(if is_patch { rejection } else { config_map(&json!({"mode": "bad"})) })
-        };
-        let seen = perform(true, Duration::ZERO, EntryState::Injected, "n", respond).await;
+        let respond = reject_patches(json!({"mode": "bad"}));
+        let seen = perform(mode(), true, Duration::ZERO, EntryState::Injected, "n", respond).await;
         let EntryObservation::Refused { message } = seen else { panic!("{seen:?}") };
-        let expected = "the API server refuses to restore /data/mode: may only decrease; set the field to another value or delete ConfigMap n/x";
+        let expected = "the API server refuses to restore /data/mode; set the field to another value or delete ConfigMap n/x: may only decrease";
         assert_eq!(message, expected);
+    }
+
+    #[tokio::test]
+    async fn added_object_is_left_behind_if_change_of_client_depends_on_it() {
+        let probe = FieldChange::new("/data/probe".into(), None, Some(json!({"exec": "false", "period": 10})));
+        let respond = reject_patches(json!({"probe": {"exec": "false", "period": 5}}));
+        let seen = perform(probe, true, Duration::ZERO, EntryState::Injected, "n", respond).await;
+        assert!(matches!(seen, EntryObservation::Irreversible { .. }), "{seen:?}");
     }
 
     #[tokio::test]
@@ -416,7 +447,7 @@ mod tests {
             (EntryState::Planned, json!({"mode": "good"}), never),
         ] {
             let object = config_map(&data);
-            let seen = perform(true, Duration::ZERO, state, "n", move |_| Some(object.clone())).await;
+            let seen = perform(mode(), true, Duration::ZERO, state, "n", move |_| Some(object.clone())).await;
             assert_eq!(seen, expected, "{data}");
         }
     }
@@ -430,14 +461,14 @@ mod tests {
             let message = "User \"system:serviceaccount:n:soak\" cannot get resource \"configmaps\"";
             Some(json!({"kind": "Status", "status": "Failure", "code": code, "reason": reason, "message": message}))
         };
-        let seen = perform(true, Duration::ZERO, EntryState::Injected, "other", respond).await;
+        let seen = perform(mode(), true, Duration::ZERO, EntryState::Injected, "other", respond).await;
         assert!(matches!(seen, EntryObservation::TargetDeleted { .. }), "{seen:?}");
     }
 
     #[tokio::test(start_paused = true)]
     async fn denied_read_does_not_prove_that_fault_is_absent() {
         let denied = |_: &Request<Body>| Some(json!({"kind": "Status", "status": "Failure", "code": 403}));
-        let seen = perform(false, Duration::ZERO, EntryState::Planned, "n", denied).await;
+        let seen = perform(mode(), false, Duration::ZERO, EntryState::Planned, "n", denied).await;
         assert!(matches!(seen, EntryObservation::Retrying { .. }), "{seen:?}");
     }
 }

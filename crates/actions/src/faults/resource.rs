@@ -86,6 +86,13 @@ pub(super) fn is_owned(ctx: &FaultContext<'_>, object: &DynamicObject) -> bool {
     object.meta().labels.as_ref().and_then(|labels| labels.get(label::INJECTION_UID)) == Some(&ctx.injection.uid)
 }
 
+/// Returns whether another client has removed the labels of the fault's object, as `kubectl replace` does, but has kept some of its fields.
+fn has_lost_labels(object: &DynamicObject) -> bool {
+    let mut managers = object.meta().managed_fields.iter().flatten();
+    object.meta().labels.as_ref().is_none_or(|labels| !labels.contains_key(label::MANAGED_BY))
+        && managers.any(|entry| entry.manager.as_deref() == Some(soak_api::names::RUN_FIELD_MANAGER))
+}
+
 pub(super) async fn inject(ctx: &FaultContext<'_>, fault_object: &FaultObject) -> EntryObservation {
     let target = match ctx.resolve(&fault_object.object).await {
         Ok(target) => target,
@@ -154,6 +161,7 @@ pub(super) async fn check(ctx: &FaultContext<'_>, fault_object: &FaultObject) ->
             EntryObservation::Failed { message, .. } => Some(EntryObservation::Ended { by_client: false, message }),
             _ => None,
         },
+        Some(object) if has_lost_labels(&object) => None,
         _ => {
             Some(EntryObservation::Ended { by_client: true, message: format!("{title} was deleted by another client") })
         }
@@ -171,6 +179,12 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
         Err(failure) => return revert_failure(ctx, &fault_object.object, &failure).await,
     };
     match target.get().await {
+        Ok(Some(object)) if !is_owned(ctx, &object) && has_lost_labels(&object) => EntryObservation::Irreversible {
+            message: format!(
+                "another client removed the labels of {}; delete it unless you need it",
+                target.display_name()
+            ),
+        },
         Ok(Some(object)) if !is_owned(ctx, &object) => EntryObservation::TargetModified {
             message: format!("{} was not created by this injection", target.display_name()),
         },

@@ -3,7 +3,7 @@
 //! A path is a JSON pointer (RFC 6901) in which the name of a list item can replace its index, as in
 //! `/spec/template/spec/containers/name=app/image`. Indexes can change before the fault is reverted.
 
-use std::{collections::BTreeSet, num::NonZeroUsize};
+use std::{borrow::Cow, collections::BTreeSet, num::NonZeroUsize};
 
 use serde_json::{Value, json};
 
@@ -101,7 +101,7 @@ pub fn patched_fields(
     if touched.iter().any(|path| segments(path).count() > MAX_SEGMENTS) {
         return Err(format!("the paths of a patch fault must have at most {MAX_SEGMENTS} segments"));
     }
-    let fields = journal_fields(before, after, &touched);
+    let fields = journal_fields(before, &without_placeholder_ports(patch, before, after), &touched);
     if fields.len() > MAX_JOURNAL_FIELDS {
         return Err(format!(
             "a patch fault can affect at most {MAX_JOURNAL_FIELDS} fields, but affects {}",
@@ -109,6 +109,23 @@ pub fn patched_fields(
         ));
     }
     Ok(fields)
+}
+
+/// Removes the node ports that the API server has chosen for a Service. A dry run returns placeholders, which a real request must not contain.
+fn without_placeholder_ports<'a>(patch: &Value, before: &Value, after: &'a Value) -> Cow<'a, Value> {
+    if after["kind"] != "Service" {
+        return Cow::Borrowed(after);
+    }
+    let (mut known, mut after) = (BTreeSet::new(), after.clone());
+    collect_values(patch, "", &mut known);
+    collect_values(&before["spec"]["ports"], "", &mut known);
+    // A JSON patch has the number in its field `value`.
+    let is_known = |port: &Value| ["nodePort", "value"].iter().any(|name| known.contains(&(name, port.to_string())));
+    let ports = after.pointer_mut("/spec/ports").and_then(Value::as_array_mut).into_iter().flatten();
+    for port in ports.filter_map(Value::as_object_mut) {
+        port.retain(|name, value| name != "nodePort" || is_known(value));
+    }
+    Cow::Owned(after)
 }
 
 /// Returns the number of fields without further fields in a value, and the total length of the paths of all fields.
@@ -316,6 +333,18 @@ pub fn is_removed(change: &FieldChange, object: &Value) -> bool {
     !is_unchanged(change) && change.after.is_some() && value_at(&change.path, object).is_none()
 }
 
+/// Returns whether a fault has replaced fields by an alternative, such as `valueFrom` by `value`, and another client has then changed that
+/// alternative. Nothing of the fault remains, but the old fields may no longer be valid.
+pub fn has_changed_alternative(changes: &[FieldChange], object: &Value) -> bool {
+    let parent = |change: &'_ FieldChange| split_pointer(&change.path).map(|(parent, _)| parent.to_owned());
+    let is_changed = |it: &&FieldChange| it.before.is_none() && field_state(it, object) != FieldState::After;
+    let parents: BTreeSet<_> = changes.iter().filter(is_changed).map(parent).collect();
+    changes.iter().all(|change @ FieldChange { path, before, after, .. }| {
+        !has_fault(before.as_ref(), after.as_ref(), value_at(path, object))
+            || after.is_none() && parents.contains(&parent(change))
+    })
+}
+
 /// Returns whether all remains of a fault are in objects that it has added and another client has changed.
 pub fn is_adopted(changes: &[FieldChange], object: &Value) -> bool {
     changes.iter().all(|change @ FieldChange { path, before, after, .. }| {
@@ -329,7 +358,8 @@ pub fn is_adopted(changes: &[FieldChange], object: &Value) -> bool {
 /// a list so that the operator can't find the fault in it.
 ///
 /// The client could also have replaced the item by another one with the same value. The operator must not change such an item (S7).
-pub fn is_left_behind(change: &FieldChange, object: &Value) -> bool {
+/// `unreverted` is the object before the revert. An item that still has its name in that object does not count as renamed.
+pub fn is_left_behind(change: &FieldChange, unreverted: &Value, object: &Value) -> bool {
     if resolve_path(&change.path, object).is_none() {
         return count_items_with_fault(change, object) > change.similar_items.map_or(0, NonZeroUsize::get);
     }
@@ -339,14 +369,20 @@ pub fn is_left_behind(change: &FieldChange, object: &Value) -> bool {
     if [before, after, now].into_iter().any(|value| count_values(value) > MAX_MERGED_VALUES) {
         return reverted != before;
     }
-    has_remaining_item(before, after, now) || has_remaining_value(before, after, reverted)
+    let earlier = value_at(&change.path, unreverted).unwrap_or(&Value::Null);
+    has_remaining_item(before, after, earlier, now) || has_remaining_value(before, after, reverted)
 }
 
 /// Returns whether a fault remains in a reverted list of unnamed items: a value that only the fault has set still exists, or the items that
 /// the fault has removed are still missing. This doesn't depend on how the revert has matched the items.
 fn has_remaining_value(before: &Value, after: &Value, reverted: &Value) -> bool {
     let [before, after, reverted] = [before, after, reverted].map(|it| it.as_array().map_or(&[][..], Vec::as_slice));
-    let is_restored = before.len() == after.len() && subtract(before, reverted).is_empty();
+    let has_key_of_fault = |key: &&str| {
+        let has = |items: &[Value], new: &Value| items.iter().any(|item| item[key] == new[key]);
+        after.iter().any(|new| !new[key].is_null() && !has(before, new) && has(reverted, new))
+    };
+    let is_restored =
+        before.len() == after.len() && subtract(before, reverted).is_empty() && !ITEM_KEYS.iter().any(has_key_of_fault);
     if is_restored || (has_unique_keys(before, "name") && has_unique_keys(after, "name")) {
         return false;
     }
@@ -401,7 +437,7 @@ fn count_items_with_fault(change: &FieldChange, object: &Value) -> usize {
 }
 
 /// Returns whether a value that the fault has changed as a whole still contains a list item with the fault.
-fn has_remaining_item(before: &Value, after: &Value, now: &Value) -> bool {
+fn has_remaining_item(before: &Value, after: &Value, earlier: &Value, now: &Value) -> bool {
     fn items(list: &Value) -> impl Iterator<Item = &Value> {
         list.as_array().into_iter().flatten().filter(|item| item["name"].is_string())
     }
@@ -412,14 +448,15 @@ fn has_remaining_item(before: &Value, after: &Value, now: &Value) -> bool {
         items(list).find(|other| other["name"] == item["name"])
     }
     if let Value::Object(fields) = after {
-        return fields.iter().any(|(name, after)| has_remaining_item(&before[name], after, &now[name]));
+        return fields.iter().any(|(name, after)| has_remaining_item(&before[name], after, &earlier[name], &now[name]));
     }
     let unknown: Vec<_> = items(now).filter(|item| find(before, item).or(find(after, item)).is_none()).collect();
     let removed: Vec<_> = items(before).filter(|item| find(after, item).is_none()).collect();
     items(after).any(|new| match (find(before, new), find(now, new)) {
-        (Some(old), Some(item)) => has_remaining_item(old, new, item),
+        (Some(old), Some(item)) => has_remaining_item(old, new, find(earlier, new).unwrap_or(item), item),
         (None, Some(item)) => content(new).any(|(name, value)| item[name] == *value),
         (Some(old), None) => unknown.iter().any(|item| has_fault(Some(old), Some(new), Some(item))),
+        (None, None) if find(earlier, new).is_some() => false,
         (None, None) => {
             let has_content = |item: &Value| content(new).all(|(name, value)| includes(&item[name], value));
             // If the name was the whole fault, a new name ends it.
@@ -509,9 +546,19 @@ fn revert_keyed_items<'a>(
     overwritten: &mut bool,
 ) -> Vec<Value> {
     let find = |items: &'a [Value], item: &Value| items.iter().find(|it| it[key] == item[key]);
+    // The fault can have changed the key of an item, such as the host of a rule.
+    let is_changed_key = |(old, new): &(&Value, &Value)| {
+        let mut others = old.as_object().into_iter().flatten().filter(|(name, _)| *name != key);
+        let is_similar = key != "name" && others.any(|(name, value)| new[name] == *value);
+        is_similar && find(after, old).or(find(before, new)).is_none() && find(now, old).xor(find(now, new)).is_some()
+    };
+    let changed_keys: Vec<_> = before.iter().zip(after).filter(is_changed_key).collect();
+    let find_changed =
+        |item: &Value| changed_keys.iter().find(|(old, new)| old[key] == item[key] || new[key] == item[key]);
     let mut items = Vec::new();
     for item in now {
-        let (old, new) = (find(before, item), find(after, item));
+        let (old, new) = find_changed(item)
+            .map_or_else(|| (find(before, item), find(after, item)), |(old, new)| (Some(*old), Some(*new)));
         match (old, new) {
             // Other clients can add fields to all items, such as environment variables to all containers.
             (None, Some(new)) if includes(item, new) => {}
@@ -522,7 +569,9 @@ fn revert_keyed_items<'a>(
             _ => items.extend(revert_value(old, new, Some(item), overwritten)),
         }
     }
-    for (index, old) in before.iter().enumerate().filter(|(_, old)| find(now, old).is_none()) {
+    for (index, old) in
+        before.iter().enumerate().filter(|(_, old)| find(now, old).is_none() && find_changed(old).is_none())
+    {
         match find(after, old) {
             None => restore_item(&mut items, before, index, |item, other| item[key] == other[key]),
             // The client has removed an item that the fault had changed.

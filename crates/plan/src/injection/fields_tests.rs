@@ -18,6 +18,10 @@ fn apply(operations: &[Value], object: &mut Value) {
     json_patch::patch(object, &patch).unwrap();
 }
 
+fn is_left_behind(change: &FieldChange, object: &Value) -> bool {
+    super::is_left_behind(change, object, object)
+}
+
 fn all_paths() -> Vec<String> {
     vec![String::new()]
 }
@@ -449,7 +453,7 @@ fn fault_in_list_without_keys_is_reverted_or_left_behind() {
     check(&rules, ["get:pods", "get:jobs", "list:jobs"], Some("list:pods"));
     check(&rules, ["get:pods", "get:pods get:secrets", "get:pods list:secrets"], None);
     check(&rules, ["get:pods", "get:pods get:secrets", "get:pods get:jobs"], Some("get:pods get:jobs"));
-    check(&ingress, ["80/TCP", "81/TCP", "81/UDP"], None);
+    check(&ingress, ["80/TCP", "81/TCP", "81/UDP"], Some("80/UDP"));
     check(&arguments, ["serve", "sleep 9", "sleep 10"], None);
 }
 
@@ -461,4 +465,61 @@ fn fault_in_very_long_list_of_other_client_is_left_behind() {
     assert_eq!(revert_operations(&changes, &object(MAX_MERGED_VALUES)).len(), 1);
     assert_eq!(revert_operations(&changes, &object(MAX_MERGED_VALUES + 1)), [] as [Value; 0]);
     assert!(is_left_behind(&changes[0], &object(MAX_MERGED_VALUES + 1)));
+}
+
+#[test]
+fn new_port_of_service_gets_its_node_port_from_api_server() {
+    let web = json!({"name": "web", "port": 80, "nodePort": 30_080});
+    let service = |ports: Value| json!({"kind": "Service", "spec": {"type": "NodePort", "ports": ports}});
+    let with_port = |node_port: u32| service(json!([web, {"name": "new", "port": 81, "nodePort": node_port}]));
+    let patch = json!([{"op": "add", "path": "/spec/ports/-", "value": {"name": "new", "port": 81}}]);
+    let mut object = service(json!([web]));
+    let changes = patched_fields(&patch, true, &object, &with_port(1)).unwrap();
+    apply(&inject_operations(&changes, &object), &mut object);
+    assert_eq!(object["spec"]["ports"], json!([web, {"name": "new", "port": 81}]));
+    let mut object = with_port(30_081);
+    apply(&revert_operations(&changes, &object), &mut object);
+    assert_eq!(object, service(json!([web])));
+}
+
+#[test]
+fn revert_of_changed_item_key_keeps_client_changes() {
+    let rules = |host: &str, paths: Value| json!({"rules": [{"host": host, "http": {"paths": paths}}]});
+    let path = |path: &str, backend: &str| json!({"path": path, "backend": backend});
+    let old = json!([path("/", "shop")]);
+    let changes = differences(&rules("shop", old.clone()), &rules("broken", old), &all_paths());
+    for paths in [json!([path("/", "v2")]), json!([path("/", "shop"), path("/api", "api")])] {
+        let mut object = rules("broken", paths.clone());
+        apply(&revert_operations(&changes, &object), &mut object);
+        assert_eq!(object, rules("shop", paths));
+        assert!(revert_operations(&changes, &object).is_empty() && !is_left_behind(&changes[0], &object));
+    }
+}
+
+#[test]
+fn replaced_item_that_client_has_edited_is_left_behind() {
+    let rules = |host: &str, backend: &str| json!({"rules": [{"host": host, "backend": backend}]});
+    let changes = differences(&rules("shop", "shop"), &rules("broken", "none"), &all_paths());
+    let mut object = rules("broken", "v2");
+    apply(&revert_operations(&changes, &object), &mut object);
+    assert!(is_left_behind(&changes[0], &object), "{object}");
+}
+
+#[test]
+fn other_item_with_value_of_reverted_item_is_not_left_behind() {
+    let env = |names: &[&str]| json!({"env": names.iter().map(|name| json!({"name": name, "value": "1"})).collect::<Value>()});
+    let changes = differences(&env(&["A"]), &env(&["A", "BAD"]), &all_paths());
+    let unreverted = env(&["A", "BAD", "GOOD"]);
+    let mut object = unreverted.clone();
+    apply(&revert_operations(&changes, &object), &mut object);
+    assert_eq!(object, env(&["A", "GOOD"]));
+    assert!(!super::is_left_behind(&changes[0], &unreverted, &object));
+}
+
+#[test]
+fn client_can_change_alternative_that_fault_has_chosen() {
+    let changes =
+        differences(&json!({"env": {"valueFrom": "secret"}}), &json!({"env": {"value": "bad"}}), &all_paths());
+    assert!(has_changed_alternative(&changes, &json!({"env": {"value": "new"}})));
+    assert!(!has_changed_alternative(&changes, &json!({"env": {"value": "bad"}})));
 }
