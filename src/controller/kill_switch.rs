@@ -18,12 +18,23 @@ pub const KILL_SWITCH: &str = "soak-kill-switch";
 
 /// State of the kill switch. Clones share it.
 #[derive(Clone, Default)]
-pub(super) struct KillSwitch(Arc<RwLock<Option<String>>>);
+pub(super) struct KillSwitch(Arc<RwLock<State>>);
+
+#[derive(Default)]
+struct State {
+    is_known: bool,
+    reason: Option<String>,
+}
 
 impl KillSwitch {
     /// Returns the reason why injections are stopped, or `None` if they are allowed.
     pub(super) fn reason(&self) -> Option<String> {
-        self.0.read().clone()
+        self.0.read().reason.clone()
+    }
+
+    /// Returns whether the operator has read the ConfigMap since it started, or found that it doesn't exist.
+    pub(super) fn is_known(&self) -> bool {
+        self.0.read().is_known
     }
 
     /// Reads the state from the ConfigMap. Returns whether it has changed.
@@ -38,11 +49,11 @@ impl KillSwitch {
             format!("ConfigMap {KILL_SWITCH} halts all injections{because}")
         });
         let mut state = self.0.write();
-        let has_changed = *state != reason;
+        let has_changed = state.reason != reason;
         if has_changed {
             info!(halted = reason.is_some(), reason = reason.as_deref().unwrap_or_default(), "kill switch changed");
         }
-        *state = reason;
+        *state = State { is_known: true, reason };
         has_changed
     }
 }
@@ -107,7 +118,8 @@ mod tests {
             ..ConfigMap::default()
         };
         let halt = KillSwitch::default();
-        assert!(!halt.update(Some(&map("false"))));
+        assert!(!halt.is_known());
+        assert!(!halt.update(Some(&map("false"))) && halt.is_known());
         assert!(halt.update(Some(&map("true"))));
         assert!(!halt.update(Some(&map("true"))));
         assert!(halt.reason().unwrap().contains("release day"));

@@ -194,6 +194,52 @@ async fn restarted_operator_reverts_fault_after_deadline() {
 }
 
 #[tokio::test]
+async fn restarted_operator_checks_fault_and_effect_after_deadline() {
+    let namespace = create_namespace().await;
+    let first = start_operator(&namespace);
+    let signal = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "signal"});
+    let cases = [("active", "Recovered"), ("restored", "TargetModified")];
+    for (name, _) in cases {
+        let mut spec = map_fault(name, "10s");
+        spec["effect"] = json!({"objectRef": signal, "successCondition": "object != null"});
+        create_map(&namespace, name).await;
+        inject(&namespace, name, spec).await;
+    }
+    for (name, _) in cases {
+        wait_until(&namespace, name, InjectionPhase::Injected).await;
+    }
+    first.kill();
+    let deadline = Utc::now() + Duration::from_secs(11);
+    let restore = Patch::Merge(json!({"data": {"mode": "good", "extra": null}}));
+    maps(&namespace).patch("restored", &PatchParams::default(), &restore).await.unwrap();
+    create_map(&namespace, "signal").await;
+    wait_for("the deadline", || async { (Utc::now() > deadline).then_some(()) }).await;
+    let _second = start_operator(&namespace);
+    for (name, reason) in cases {
+        assert_eq!(wait_until(&namespace, name, InjectionPhase::Recovered).await.status.unwrap().reason, reason);
+    }
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn created_object_that_client_replaces_is_left_behind() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    let manifest =
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "fault"}, "data": {"mode": "bad"}});
+    inject(&namespace, "create", json!({"resource": {"manifest": manifest}, "duration": "1h"})).await;
+    wait_until(&namespace, "create", InjectionPhase::Injected).await;
+    maps(&namespace)
+        .replace("fault", &PostParams::default(), &serde_json::from_value(manifest).unwrap())
+        .await
+        .unwrap();
+    let abort = Patch::Merge(json!({"spec": {"abort": true}}));
+    injections(&namespace).patch("create", &PatchParams::default(), &abort).await.unwrap();
+    assert_eq!(wait_until(&namespace, "create", InjectionPhase::Failed).await.status.unwrap().reason, "LeftBehind");
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn deleted_injection_is_reverted_first() {
     let namespace = create_namespace().await;
     let _operator = start_operator(&namespace);

@@ -24,7 +24,10 @@ pub(super) fn check_effects(plan: &Plan, section: &SectionStatus) -> Option<Fail
         injections(plan, section).find(|step| step.outputs.get("hadEffect") == Some(&OutputValue::Bool(false)))?;
     (section.section == SectionKind::Cycle).then(|| Failure {
         reason: reason::NO_EFFECT.into(),
-        message: format!("the fault {} did not have its effect, so the cycle did not test the system", step.name),
+        message: format!(
+            "the operator did not observe the effect of the fault {}, so the cycle may not have tested the system",
+            step.name
+        ),
         ..Failure::default()
     })
 }

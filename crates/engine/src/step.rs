@@ -178,7 +178,10 @@ pub(super) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
     match observation {
         StepObservation::Finished(result) => {
             finish_attempt(input, step, result.clone(), context);
-            if result.has_no_effect && step.state == StepState::Succeeded {
+            if let Some((reason, message)) = result.skipped.as_deref()
+                && step.state == StepState::Succeeded
+            {
+                set_message(step, reason, message);
                 step.state = StepState::Skipped;
             }
             return;
@@ -443,7 +446,7 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
 
 /// Ends an attempt with its observed result.
 fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResult, context: &mut Context<'_>) {
-    let StepResult { failure, outputs, exit_code, running_at, finished_at, pod, node, has_no_effect: _ } = result;
+    let StepResult { failure, outputs, exit_code, running_at, finished_at, pod, node, skipped: _ } = result;
     step.running_at = step.running_at.or(running_at);
     step.finished_at = Some(
         finished_at
@@ -515,10 +518,10 @@ fn is_caused_by_stop(action: &Action, failure: &Failure, exit_code: Option<i32>)
     match exit_code {
         // Jobs are stopped by their deadline as well, and can have failed before.
         None if matches!(action, Action::Job(_)) => failure.reason == reason::TIMEOUT,
-        // A stopped injection ends as aborted. A fault that was never injected or that remains is a failure.
-        None => {
-            ![reason::INJECTION_FAILED, reason::NOT_RECOVERED, reason::LEFT_BEHIND].contains(&failure.reason.as_str())
-        }
+        // A stopped injection ends as aborted. The step fails if the fault was never injected, if another client ended the
+        // fault, or if the fault remains.
+        None => ![reason::INJECTION_FAILED, reason::TARGET_MODIFIED, reason::NOT_RECOVERED, reason::LEFT_BEHIND]
+            .contains(&failure.reason.as_str()),
         // Pods are stopped by their deadline, so the pod reports a timeout.
         Some(0) => failure.reason == reason::TIMEOUT,
         Some(code) => STOPPED_EXIT_CODES.contains(&code) && failure.reason != reason::OOM_KILLED,

@@ -39,8 +39,8 @@ pub struct StepResult {
     pub finished_at: Option<DateTime<Utc>>,
     pub pod: Option<String>,
     pub node: Option<String>,
-    /// Whether the step had nothing to do. It counts as skipped unless it failed.
-    pub has_no_effect: bool,
+    /// Reason and message if the step had nothing to do. It counts as skipped unless it failed.
+    pub skipped: Option<Box<(String, String)>>,
 }
 
 impl StepResult {

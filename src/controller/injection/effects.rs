@@ -8,6 +8,7 @@ use std::{
 use chrono::SubsecRound;
 use futures::{FutureExt, future::join_all};
 use kube::{Api, Resource, ResourceExt, api::DeleteParams};
+use tokio::time::{sleep, timeout};
 use tracing::info;
 
 use super::{
@@ -27,6 +28,9 @@ use soak_plan::{
 
 /// Time for which a terminating target is checked every second, without a growing delay.
 const TERMINATION_CHECK_TIME: Duration = Duration::from_secs(10);
+
+/// Maximum duration of the checks of a fault and of its effect if the operator was down at the deadline. They delay the revert.
+const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Name of the search for targets in the cached backoffs.
 const FIND_TASK: &str = "find";
@@ -117,7 +121,12 @@ impl InjectionReconciler<'_> {
                     result = PerformResult::Changed;
                 }
                 InjectionEffect::CheckEffect => {
-                    if self.has_effect(plan, seed, decided_at).await {
+                    let is_last = observations.has_checked_fault
+                        && !std::mem::replace(&mut observations.has_checked_effect, true);
+                    if is_last {
+                        result = PerformResult::Changed;
+                    }
+                    if self.has_effect(plan, seed, decided_at, is_last).await {
                         observations.effect_observed_at = Some(soak_net::clock::now().trunc_subsecs(3));
                         result = PerformResult::Changed;
                     }
@@ -174,6 +183,9 @@ impl InjectionReconciler<'_> {
         decided_at: Instant,
     ) -> bool {
         let (identity, journal, deadline) = (self.identity(), self.status().journal, self.status().deadline);
+        // Checks end at the deadline, but the check after an interruption of the operator starts later.
+        let is_last_check = observations.has_checked_fault && observations.interrupted_at > deadline;
+        let deadline = if is_last_check { Some(soak_net::clock::now() + LAST_CHECK_TIMEOUT) } else { deadline };
         let reverts = entries.iter().any(|(_, task)| *task == Task::Revert);
         let cluster = self.connect_cluster(&identity, reverts);
         let missing_cluster = match &cluster {
@@ -277,6 +289,10 @@ impl InjectionReconciler<'_> {
         decided_at: Instant,
         cluster: Result<Cluster, String>,
     ) -> TargetSearch {
+        if !self.ctx.kill_switch.is_known() {
+            let message = "The operator has not read the kill switch yet".into();
+            return TargetSearch::NotYet { reason: reason::HALTED.into(), message };
+        }
         let identity = self.identity();
         let cluster = match cluster {
             Ok(cluster) => cluster,
@@ -327,12 +343,28 @@ impl InjectionReconciler<'_> {
         recovery
     }
 
-    async fn has_effect(&self, plan: &Result<InjectionPlan, PlanError>, seed: &str, decided_at: Instant) -> bool {
+    /// Returns whether the condition in `spec.effect` is true. The last evaluation waits for a watch that has just started.
+    async fn has_effect(
+        &self,
+        plan: &Result<InjectionPlan, PlanError>,
+        seed: &str,
+        decided_at: Instant,
+        is_last: bool,
+    ) -> bool {
         let identity = self.identity();
         let Ok(cluster) = self.connect_cluster(&identity, false) else { return false };
         let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);
         let mut watch = self.cache.take_health();
-        let has_effect = faults::check_effect(&context, &mut watch).await;
+        let evaluate = async {
+            loop {
+                match faults::check_effect(&context, &mut watch).await {
+                    None if is_last => sleep(LAST_CHECK_TIMEOUT / 40).await,
+                    result => break result == Some(true),
+                }
+            }
+        };
+        let has_effect =
+            if is_last { timeout(LAST_CHECK_TIMEOUT, evaluate).await.unwrap_or_default() } else { evaluate.await };
         self.cache.set_health(watch);
         has_effect
     }

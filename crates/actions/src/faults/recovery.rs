@@ -92,10 +92,10 @@ async fn check_access(ctx: &FaultContext<'_>, state: Option<&SystemState>, field
     }
 }
 
-/// Returns whether the condition in `spec.effect` is true.
-pub async fn check_effect(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> bool {
-    let Some(effect) = ctx.plan.and_then(|plan| plan.effect.as_ref()) else { return false };
-    check_conditions(ctx, effect, &mut watch.effect_lease, Absence::IsEvaluated).await == Ok(Some(()))
+/// Returns whether the condition in `spec.effect` is true, or `None` if that is not known yet.
+pub async fn check_effect(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> Option<bool> {
+    let Some(effect) = ctx.plan.and_then(|plan| plan.effect.as_ref()) else { return Some(false) };
+    check_conditions(ctx, effect, &mut watch.effect_lease, Absence::IsEvaluated).await.transpose().map(|it| it.is_ok())
 }
 
 /// Returns whether the system has recovered.

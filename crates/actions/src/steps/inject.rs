@@ -73,7 +73,7 @@ fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
         result.outputs.insert("hadEffect".into(), OutputValue::Bool(status.effect_observed_at.is_some()));
     }
     result.running_at = status.injected_at;
-    result.has_no_effect = status.injected_at.is_none();
+    result.skipped = status.injected_at.is_none().then(|| Box::new((status.reason, status.message)));
     StepObservation::Finished(result)
 }
 

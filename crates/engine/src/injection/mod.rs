@@ -350,19 +350,28 @@ impl InjectionMachine<'_> {
             if by_client {
                 return self.start_reverting(reason::TARGET_MODIFIED, None);
             }
+        } else if self.may_have_missed_effect(deadline) {
+            return self.check_effect();
         }
         self.status.phase = InjectionPhase::Reverting;
         self.status.revert_started_at = Some(self.now);
     }
 
-    /// Returns whether another client may have restored the fields while the operator was down. After the revert has started, restored
-    /// fields no longer show who restored them.
+    /// Returns whether a fault that still exists may have had its effect while the operator was down. The revert then waits for one more
+    /// evaluation.
+    fn may_have_missed_effect(&self, deadline: DateTime<Utc>) -> bool {
+        let InjectionObservations { interrupted_at, has_checked_fault, has_checked_effect, .. } = *self.observations;
+        interrupted_at > Some(deadline) && has_checked_fault && !has_checked_effect && self.pending_effect().is_some()
+    }
+
+    /// Returns whether another client may have ended the fault while the operator was down. After the revert has started, the targets
+    /// no longer show which client restored them. Helpers end their faults themselves.
     fn needs_last_check(&self, deadline: DateTime<Utc>) -> bool {
         let (journal, observations) = (&self.status.journal, self.observations);
         let has_ended = |index| matches!(observations.entries.get(&index), Some(EntryObservation::Ended { .. }));
         observations.interrupted_at > Some(deadline)
             && !journal.is_empty()
-            && journal.iter().all(|entry| matches!(entry.revert, RevertAction::Fields { .. }))
+            && journal.iter().all(|entry| !matches!(entry.revert, RevertAction::Nothing | RevertAction::Helper(_)))
             && (!observations.has_checked_fault || (0..journal.len()).all(has_ended))
     }
 
@@ -433,6 +442,14 @@ impl InjectionMachine<'_> {
         // An injection that ended early can have affected some of its targets.
         let affected = self.status.journal.iter().filter_map(|entry| entry.injected_at).max();
         self.status.injected_at = self.status.injected_at.or(affected);
+        // If the check after an interruption got no response, the revert that follows it shows whether the fault had ended.
+        if self.observations.has_checked_fault
+            && self.observations.interrupted_at > self.status.deadline
+            && self.status.termination_reason.is_empty()
+            && self.status.journal.iter().all(|entry| entry.state == EntryState::Superseded)
+        {
+            self.status.termination_reason = reason::TARGET_MODIFIED.into();
+        }
         self.report_revert();
         let ended_early = !self.status.termination_reason.is_empty();
         match self.plan {

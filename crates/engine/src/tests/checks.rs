@@ -307,7 +307,11 @@ fn faults_explain_failures_and_need_their_effect() {
     });
     let counts = &status.cycles;
     assert_eq!((counts.succeeded, counts.inconclusive, counts.failed, counts.failures_during_faults), (1, 1, 2, 1));
-    assert!(status.recent_cycles[1].reason.starts_with("NoEffect: the fault kill"));
+    assert!(
+        status.recent_cycles[1]
+            .reason
+            .starts_with("NoEffect: the operator did not observe the effect of the fault kill")
+    );
 }
 
 #[test]

@@ -348,7 +348,9 @@ fn background_step_failure_during_stop_is_not_retried() {
     let spec = spec_with_steps(json!([
         {"name": "load", "background": true, "retry": {"limit": 3}, "pod": {"image": "x"}}, pod("say"),
     ]));
-    for (reason, exit_code) in [("OOMKilled", Some(137)), ("InjectionFailed", None), ("NotRecovered", None)] {
+    for (reason, exit_code) in
+        [("OOMKilled", Some(137)), ("InjectionFailed", None), ("NotRecovered", None), ("TargetModified", None)]
+    {
         let mut world = World::new(spec.clone()).behavior("load", &[Behavior::Runs]);
         world.settle();
         let key = world.live_step();
@@ -635,10 +637,11 @@ fn step_without_effect_is_skipped_unless_it_failed() {
     ] {
         let mut world = World::new(json!({}));
         world.settle();
-        world.finish_step(world.live_step(), StepResult { has_no_effect: true, ..end });
+        let skipped = Some(Box::new(("Aborted".into(), "aborted before it started".into())));
+        world.finish_step(world.live_step(), StepResult { skipped, ..end });
         world.store_available = false;
         world.settle();
-        assert_eq!(world.step("say").state, expected);
+        assert_eq!((world.step("say").state, &*world.step("say").reason), (expected, "Aborted"));
     }
 }
 

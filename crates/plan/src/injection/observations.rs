@@ -142,6 +142,8 @@ pub struct InjectionObservations {
     pub entries: BTreeMap<usize, EntryObservation>,
     /// Whether this reconcile has performed [`InjectionEffect::CheckFault`] after the deadline. An active fault has no state in `entries`.
     pub has_checked_fault: bool,
+    /// Whether this reconcile has performed [`InjectionEffect::CheckEffect`] after that.
+    pub has_checked_effect: bool,
     /// Time at which the condition in `spec.effect` was true.
     pub effect_observed_at: Option<DateTime<Utc>>,
     pub recovery: RecoveryState,

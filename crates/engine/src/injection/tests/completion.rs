@@ -381,6 +381,21 @@ fn revert_that_downtime_of_operator_delays_is_not_measured() {
 }
 
 #[test]
+fn effect_is_checked_once_after_downtime_of_operator() {
+    let mut world = World::new(&json!({"duration": "10s", "effect": recovery()})).in_phase(InjectionPhase::Injected);
+    world.advance_time(TimeDelta::minutes(10));
+    let interrupted_at = Some(world.now);
+    let mut observations = InjectionObservations { interrupted_at, has_checked_fault: true, ..Default::default() };
+    let decision = world.decide(&observations);
+    assert_eq!(
+        (decision.status.phase, decision.effects),
+        (InjectionPhase::Injected, vec![InjectionEffect::CheckEffect])
+    );
+    observations.has_checked_effect = true;
+    assert_eq!(world.decide(&observations).status.phase, InjectionPhase::Reverting);
+}
+
+#[test]
 fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
     let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
     world.advance_time(TimeDelta::minutes(10));
@@ -390,7 +405,9 @@ fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
     observations.has_checked_fault = true;
     let status = world.decide(&observations).status;
     assert_eq!((status.phase, status.termination_reason.as_str()), (InjectionPhase::Reverting, ""));
-    let ended = |index| (index, EntryObservation::Ended { by_client: true, message: String::new() });
-    observations.entries = (0..status.journal.len()).map(ended).collect();
-    assert_eq!(world.decide(&observations).status.termination_reason, reason::TARGET_MODIFIED);
+    let ended = EntryObservation::Ended { by_client: true, message: String::new() };
+    for observation in [ended, EntryObservation::TargetModified { message: String::new() }] {
+        observations.entries = (0..status.journal.len()).map(|index| (index, observation.clone())).collect();
+        assert_eq!(world.decide(&observations).status.termination_reason, reason::TARGET_MODIFIED);
+    }
 }
