@@ -88,7 +88,7 @@ async fn disabled_proxy_is_enabled_after_fault() {
 async fn unreachable_toxiproxy_fails_injection() {
     let fixture = Fixture::create().await;
     let toxic = json!({"url": "http://127.0.0.1:9", "proxies": ["web"], "type": "latency"});
-    fixture.inject("nowhere", json!({"toxiproxy": toxic, "duration": "5s", "startingDeadline": "2s"})).await;
+    fixture.inject("nowhere", json!({"toxiproxy": toxic, "duration": "5s", "startingDeadline": "10s"})).await;
     let status = fixture.wait_until("nowhere", InjectionPhase::Failed).await.status.unwrap();
     assert_eq!(status.reason, "StartingDeadlineExceeded");
     assert!(status.message.contains("127.0.0.1:9"), "{}", status.message);

@@ -316,11 +316,11 @@ async fn logs_and_artifacts_of_terminated_pods_are_stored() {
         spec["phases"] = json!([{"name": "work", "steps": [step]}]);
         spec
     };
-    // This pod ignores SIGTERM, so the kubelet kills it after two seconds.
+    // This pod ignores SIGTERM, so the kubelet kills it after five seconds.
     let mut stubborn =
         script("trap '' TERM; cd $SOAK_ARTIFACTS; echo first > early.txt; echo started; while :; do sleep 1; done");
     stubborn["artifacts"] = json!({});
-    stubborn["template"]["spec"]["terminationGracePeriodSeconds"] = json!(2);
+    stubborn["template"]["spec"]["terminationGracePeriodSeconds"] = json!(5);
     let mut stopped = single_step(json!({"name": "end", "background": true, "pod": long_running()}));
     let go = json!({"name": "go", "wait": {"objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "go"}, "successCondition": "object != null"}});
     stopped["phases"][0]["steps"].as_array_mut().unwrap().push(go);
