@@ -238,6 +238,13 @@ impl RunCache {
         self.inner.lock().monitors.as_ref().map(|monitors| monitors.observations(&BTreeMap::new())).unwrap_or_default()
     }
 
+    /// Requests an evaluation of a monitor.
+    pub fn evaluate_monitor(&self, name: &str, after: DateTime<Utc>) {
+        if let Some(monitors) = &self.inner.lock().monitors {
+            monitors.request_evaluation(name, after);
+        }
+    }
+
     pub fn stop_monitors(&self) {
         self.inner.lock().monitors = None;
     }

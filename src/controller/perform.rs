@@ -99,7 +99,12 @@ pub async fn perform(
                 }
             };
             // Without a result, the task would count as running until the operator restarts.
-            let outcome = AssertUnwindSafe(outcome).catch_unwind().await.unwrap_or(TaskResult::Retry);
+            let outcome = tokio::select! {
+                biased;
+                outcome = AssertUnwindSafe(outcome).catch_unwind() => outcome.unwrap_or(TaskResult::Retry),
+                // The task would keep the cache of a deleted run, including its monitors.
+                () = ctx.caches.wait_until_removed(run.metadata.uid.as_deref().unwrap_or_default(), &cache) => return,
+            };
             cache.record_result(&task, outcome);
             ctx.wakeups.add(ObjectRef::from_obj(&*run));
             drop(memory);
@@ -119,6 +124,10 @@ pub async fn perform(
 fn task_for(effect: &Effect, run: &SoakRun, cache: &RunCache) -> Option<Task> {
     Some(match effect {
         Effect::AddFinalizer | Effect::RemoveFinalizer | Effect::EmitEvent(_) => return None,
+        Effect::EvaluateMonitor(name, after) => {
+            cache.evaluate_monitor(name, *after);
+            return None;
+        }
         Effect::Validate => Task::Validate,
         Effect::StartStep(key) => Task::Start(key.clone()),
         Effect::ObserveStep(key) => return check_step(key, cache),

@@ -2,7 +2,7 @@
 //! performs the effects. It repeats these steps while they have immediate results.
 
 use std::{
-    sync::Arc,
+    sync::{Arc, LazyLock},
     time::{Duration, Instant},
 };
 
@@ -47,6 +47,10 @@ const MAX_ROUNDS: usize = 64;
 const VALIDATION_DELAY: Duration = Duration::from_secs(3);
 /// Interval of reconciles without an event. Lost watch events delay a run only for this time.
 const RESYNC_INTERVAL: Duration = Duration::from_mins(5);
+
+/// Permits for reconciles that resolve and parse their spec. No memory budget covers this work, because the size of the parsed spec is
+/// not known in advance.
+static PREPARATIONS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(16));
 
 /// Controller of `SoakRun`.
 pub struct RunController {
@@ -149,6 +153,7 @@ async fn reconcile_run(
         phase = section.and_then(|section| section.phases.last()).map_or("", |phase| phase.name.as_str()),
     );
     let future = async {
+        let preparation = PREPARATIONS.acquire(&share_of(metadata)).await;
         let (mut missing, stored) = (None, run.clone());
         let restored = template::restore_spec(ctx, &run, cache).await;
         let spec_changed = matches!(restored, Ok(Some(_)));
@@ -174,6 +179,7 @@ async fn reconcile_run(
         };
         let bytes = plan.as_ref().map_or(0, |plan| 2 * plan.memory);
         let memory = memory::acquire_more(&share_of(metadata), bytes).await?;
+        drop(preparation);
         let reconciler = RunReconciler {
             ctx,
             plan,
@@ -291,7 +297,7 @@ impl RunReconciler<'_> {
     /// engine requests it again.
     fn is_read_only(&self, effect: &Effect) -> bool {
         match effect {
-            Effect::ObserveStep(_) => true,
+            Effect::ObserveStep(_) | Effect::EvaluateMonitor(..) => true,
             // The status of a new run attempt must replace the result of the previous attempt first, because clients
             // can wait for it.
             Effect::Validate => self.run.status.as_ref().is_some_and(|status| status.attempt <= 1),

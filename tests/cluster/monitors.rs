@@ -76,6 +76,50 @@ async fn count_events(namespace: &Namespace, reason: &str) -> usize {
 }
 
 #[tokio::test]
+async fn monitor_sees_change_of_last_step() {
+    let namespace = namespace().await;
+    namespace
+        .allow("soak-patches", json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["patch"]}]))
+        .await;
+    namespace.apply(queue(1)).await;
+    let _operator = Operator::start(&namespace);
+    let set = |depth: u32| {
+        let queue = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "queue"});
+        json!({"name": format!("set-{depth}"), "patch": {"objectRef": queue, "patch": {"data": {"depth": depth.to_string()}}}})
+    };
+    // After the first change, the monitor delays its next evaluation.
+    let steps = json!([{"name": "rest", "sleep": {"duration": "1s"}}, set(2), set(11)]);
+    let monitors = json!([depth_monitor(json!({"policy": "FailCycle"}))]);
+    namespace
+        .create_run("last", json!({"cycles": 1, "phases": [{"name": "work", "steps": steps}], "monitors": monitors}))
+        .await;
+    let run = namespace.wait_until_finished("last").await;
+    assert_eq!(namespace.records(&run, "cycle").await[0]["failure"]["reason"], "AlertFiring");
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn alert_about_temporary_object_fails_only_cycles_that_create_it() {
+    let namespace = namespace().await;
+    let verbs = ["create", "patch", "delete"];
+    namespace.allow("soak-writes", json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": verbs}])).await;
+    let _operator = Operator::start(&namespace);
+    for delete_after in ["Phase", "Cycle"] {
+        let apply = json!({"manifest": queue(11), "deleteAfter": delete_after});
+        let fill = json!({"name": "fill", "when": "cycle.number % 2 == 1", "apply": apply});
+        let phases = json!([{"name": "work", "steps": [{"name": "rest", "sleep": {"duration": "100ms"}}, fill]}]);
+        let mut monitor = depth_monitor(json!({"policy": "FailCycle"}));
+        monitor["value"] = json!("object == null ? 0.0 : double(object.data.depth)");
+        let name = delete_after.to_lowercase();
+        namespace.create_run(&name, json!({"cycles": 6, "phases": phases, "monitors": [monitor]})).await;
+        let status = namespace.wait_until_finished(&name).await.status.unwrap();
+        let failed = status.recent_cycles.iter().filter(|cycle| cycle.reason.starts_with("AlertFiring"));
+        assert_eq!(failed.map(|cycle| cycle.number).collect::<Vec<_>>(), [1, 3, 5], "{status:#?}");
+    }
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn alert_with_fail_cycle_policy_fails_only_its_cycle() {
     let namespace = namespace().await;
     namespace.apply(queue(1)).await;

@@ -35,6 +35,7 @@ pub(super) fn correct(plan: &Plan, status: &mut SoakRunStatus, now: DateTime<Utc
     }
     if let Some(alerts) = &mut status.alerts {
         limit_all(alerts.monitors.iter_mut().map(|monitor| &mut monitor.series_end), now);
+        limit_all([&mut alerts.first_cycle_at, &mut alerts.cycle_due_at], now);
         for alert in &mut alerts.items {
             limit(&mut alert.since, now);
             limit_all([&mut alert.clear_since], now);

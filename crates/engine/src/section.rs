@@ -126,22 +126,24 @@ fn advance_phases(
     {
         objects::extend_phase_objects(status);
     }
+    let following = plans.iter().skip_while(|plan| plan.name != phase_plan.name).skip(1);
+    let is_last = following.clone().all(|next| next.finally);
+    // Monitors must see the result of the last step before the cycle ends, and before objects are deleted.
+    if outcome == Outcome::Succeeded
+        && (is_last || status.tracked_objects.iter().any(|object| object.delete_after == DeleteAfter::Phase))
+        && section.section == SectionKind::Cycle
+        && cause.is_none()
+        && section.failure.is_none()
+        && monitor::awaits_evaluation(plan, finished_at, context)
+    {
+        return;
+    }
     // The tracked objects of a phase are deleted even if the phase has failed, unless they stay for inspection.
     if !objects::delete_tracked(&[DeleteAfter::Phase], status, context) {
         return;
     }
-    let following = plans.iter().skip_while(|plan| plan.name != phase_plan.name).skip(1);
     if outcome == Outcome::Succeeded {
         // A section whose last phase has succeeded has finished in time.
-        let is_last = following.clone().all(|next| next.finally);
-        if is_last
-            && section.section == SectionKind::Cycle
-            && cause.is_none()
-            && section.failure.is_none()
-            && monitor::awaits_first_evaluation(plan, finished_at, context)
-        {
-            return;
-        }
         section.failure = section.failure.take().or(cause.filter(|_| !is_last));
     } else {
         if let Some(retry) = allowed_retry {

@@ -68,9 +68,12 @@ pub(super) fn evaluate(plan: &Plan, status: &SoakRunStatus) -> (&'static str, St
         && status.infrastructure_failures == status.cycles.failed
         && !(has_failed_check && status.cycles.succeeded > 0);
     let reason = if is_infrastructure { reason::INFRASTRUCTURE_ERROR } else { reason };
-    let (reason, message) = match monitor::describe_failed_monitor(plan, status) {
-        Some(problem) if reason == reason::CRITERIA_MET => (reason::INCONCLUSIVE, format!("{problem}; {message}")),
-        _ => (reason, message),
+    let (reason, message) = match monitor::longest_gap(plan, status) {
+        Some(gap) if gap.is_long && reason == reason::CRITERIA_MET => {
+            (reason::INCONCLUSIVE, format!("{}; {message}", gap.message))
+        }
+        Some(gap) => (reason, format!("{message}; {}", gap.message)),
+        None => (reason, message),
     };
     let (reason, message) = apply_checks(reason, message, status);
     (reason, message + &describe_missing_faults(plan, status))

@@ -1,5 +1,7 @@
 //! Operations that the engine requests.
 
+use chrono::{DateTime, Utc};
+
 use super::observations::StepKey;
 use soak_api::status::{Notification, PendingRecord, TrackedObject};
 
@@ -48,6 +50,8 @@ pub enum Effect {
     AcquireMutex(String),
     /// Release the mutex with this name, if the run holds it.
     ReleaseMutex(String),
+    /// Evaluate the monitor with this name once. The engine needs its state at this time or later.
+    EvaluateMonitor(String, DateTime<Utc>),
     StoreRecord,
     /// Store the record of the current section in a ConfigMap, because the object store doesn't accept it.
     StoreRecordInConfigMap,

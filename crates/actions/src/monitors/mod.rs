@@ -88,9 +88,11 @@ impl MonitorCluster {
 }
 
 /// Running monitors of one run. Dropping this value stops them.
+#[derive(Default)]
 pub struct Monitors {
     observations: BTreeMap<String, Arc<Mutex<Option<MonitorObservation>>>>,
     clusters: BTreeMap<String, watch::Sender<MonitorCluster>>,
+    requests: BTreeMap<String, watch::Sender<DateTime<Utc>>>,
     tasks: Vec<JoinHandle<()>>,
 }
 
@@ -101,16 +103,29 @@ impl Monitors {
         ctx: &MonitorContext,
         cluster_of: impl Fn(&MonitorPlan) -> MonitorCluster,
     ) -> Self {
-        let mut this = Self { observations: BTreeMap::new(), clusters: BTreeMap::new(), tasks: Vec::new() };
+        let mut this = Self::default();
         for plan in plans {
             let observation: Arc<Mutex<Option<MonitorObservation>>> = Arc::default();
             this.observations.insert(plan.name.clone(), observation.clone());
             let (sender, cluster) = watch::channel(cluster_of(plan));
             this.clusters.insert(plan.name.clone(), sender);
-            let work = run_monitor(plan.clone(), ctx.clone(), cluster, observation);
+            let work = run_monitor(
+                plan.clone(),
+                ctx.clone(),
+                cluster,
+                this.requests.entry(plan.name.clone()).or_default().subscribe(),
+                observation,
+            );
             this.tasks.push(tokio::spawn(NAMESPACE.scope(ctx.namespace.clone(), work)));
         }
         this
+    }
+
+    /// Requests an evaluation, after which the monitor wakes the run. Further requests have an effect only if their time is later.
+    pub fn request_evaluation(&self, name: &str, after: DateTime<Utc>) {
+        if let Some(requests) = self.requests.get(name).filter(|last| *last.borrow() < after) {
+            requests.send_replace(after);
+        }
     }
 
     /// Updates the clusters of all monitors.
@@ -154,30 +169,40 @@ async fn run_monitor(
     plan: MonitorPlan,
     ctx: MonitorContext,
     cluster: watch::Receiver<MonitorCluster>,
+    mut requests: watch::Receiver<DateTime<Utc>>,
     observation: Arc<Mutex<Option<MonitorObservation>>>,
 ) {
-    let mut ticks = interval(plan.interval.as_std());
+    let mut ticks = interval(plan.sample_interval().as_std());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let mut fetcher = Fetcher::new(&plan, &ctx, cluster);
     let plan = Arc::new(plan);
     let mut next_evaluation = Instant::now();
+    let mut is_requested = false;
     loop {
         let sampled = tokio::select! {
+            Ok(()) = requests.changed() => {
+                is_requested = true;
+                false
+            }
             _ = ticks.tick() => true,
             () = async { sleep_until(next_evaluation).await; fetcher.wait_for_change().await } => false,
         };
+        let started_at = clock::now();
         let evaluation = fair::run_for_namespace(ctx.namespace.clone(), evaluate(&plan, &ctx, &mut fetcher));
         let evaluation = AssertUnwindSafe(evaluation).catch_unwind().await;
         let evaluation = evaluation
             .unwrap_or_else(|_| Err(MonitorError("internal error while fetching data; please report this bug".into())));
         next_evaluation = Instant::now() + CHANGE_DELAY;
         let Some(evaluation) = evaluation.transpose() else { continue };
-        let now = clock::now().trunc_subsecs(3);
-        let has_changed = observation
-            .lock()
-            .get_or_insert_with(|| MonitorObservation::new(&plan, now))
-            .update(now, evaluation, sampled);
-        if has_changed {
+        // A failure includes the time for which the monitor has waited for a response.
+        let now = if evaluation.is_ok() { clock::now() } else { started_at }.trunc_subsecs(3);
+        let has_changed = {
+            let mut observation = observation.lock();
+            let observation = observation.get_or_insert_with(|| MonitorObservation::new(&plan, now));
+            observation.read_at = Some(started_at);
+            observation.update(now, evaluation, sampled)
+        };
+        if std::mem::take(&mut is_requested) || has_changed {
             (ctx.wake)();
         }
     }

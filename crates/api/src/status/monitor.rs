@@ -89,6 +89,9 @@ pub struct MonitorStatus {
     /// Number of alerts that have fired.
     #[serde(default)]
     pub fired: u32,
+    /// Time for which the monitor has failed since the first cycle started, in milliseconds. Excludes a current failure.
+    #[serde(default)]
+    pub failed_milliseconds: i64,
     /// Samples of all recorded cycles, reduced to a limited number and encoded as a string.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub series: String,
@@ -110,6 +113,12 @@ pub struct Alerts {
     /// Pending, firing and recently resolved alerts, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub items: Vec<Alert>,
+    /// Time at which the first cycle started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_cycle_at: Option<DateTime<Utc>>,
+    /// Time at which the next cycle started to wait for an evaluation of the monitors.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cycle_due_at: Option<DateTime<Utc>>,
     /// Whether alerts are missing, because there were too many.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub truncated: bool,

@@ -25,13 +25,13 @@ use soak_api::{
     text,
 };
 use soak_plan::{
-    ObjectEventType, Observations, Plan,
+    Effect, ObjectEventType, Observations, Plan,
     expr::Scope,
     monitor::{ActiveCondition, MonitorObservation, MonitorPlan, PodSeries, RulePlan},
 };
 
-/// Time that a finished cycle waits for the first evaluation of its monitors.
-const FIRST_EVALUATION_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
+/// Maximum time that a cycle waits for an evaluation of its monitors.
+const EVALUATION_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 
 /// Number of buckets for the samples of a monitor in the status.
 pub const STATUS_BUCKETS: usize = 24;
@@ -108,6 +108,9 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
         return;
     }
     let mut alerts = status.alerts.take().unwrap_or_default();
+    if let Some(cycle) = status.current_section.as_ref().filter(|it| it.section == SectionKind::Cycle) {
+        alerts.first_cycle_at.get_or_insert(cycle.started_at);
+    }
     let observations = context.observations;
     for monitor in &plan.monitors {
         if let Some(observation) = observations.monitors.get(&monitor.name) {
@@ -151,6 +154,11 @@ fn update_alerts(
             continue;
         }
         update_alert(alert, &monitor.rules[index], condition.as_ref(), observation.watched_since, alerts, context);
+        if let Some(end) = alert.resolved_at.filter(|_| index == monitor_failed) {
+            let milliseconds = failed_milliseconds(alerts, alert.since, end);
+            let total = &mut monitor_status(alerts, &monitor.name).failed_milliseconds;
+            *total = total.saturating_add(milliseconds);
+        }
     }
     // A pending alert whose condition is false again is removed.
     list.retain(|alert| alert.state != AlertState::Pending || alert.resolved_at.is_none());
@@ -195,7 +203,10 @@ fn update_alert(
             if it.since > watched_since {
                 alert.since = alert.since.max(it.since);
             }
-            if context.has_reached(alert.since + rule.hold_duration.as_chrono()) {
+            // The condition may have ended since the last evaluation. A failed monitor is already evaluated again after its interval.
+            let due_at = alert.since + rule.hold_duration.as_chrono();
+            let is_confirmed = rule.hold_duration.is_zero() || rule.name == reason::MONITOR_FAILED;
+            if context.has_reached(due_at) && (is_confirmed || !request_evaluation(&alert.monitor, due_at, context)) {
                 alert.state = AlertState::Firing;
                 alert.fired_at = Some(context.now);
                 alert.cause.clone_from(&it.cause);
@@ -250,17 +261,37 @@ fn make_room(list: &mut Vec<Alert>, policy: AlertPolicy) -> bool {
     least.map(|(_, at)| list.remove(at)).is_some()
 }
 
-/// Describes a monitor that can fail a cycle, but that has failed itself for the second half of the run or longer.
-pub(super) fn describe_failed_monitor(plan: &Plan, status: &SoakRunStatus) -> Option<String> {
-    let (start, last) = (status.started_at?, status.recent_cycles.last()?);
-    let middle = start + (last.started_at + TimeDelta::milliseconds(last.duration_milliseconds) - start) / 2;
-    let can_fail = |monitor: &MonitorPlan| monitor.rules.iter().any(|rule| rule.policy != AlertPolicy::Record);
-    let Alert { monitor, cause, .. } = status.alerts.as_ref()?.items.iter().find(|alert| {
-        (alert.alert.as_str(), alert.state) == (reason::MONITOR_FAILED, AlertState::Firing)
-            && alert.since < middle
-            && plan.monitors.iter().any(|monitor| monitor.name == alert.monitor && can_fail(monitor))
-    })?;
-    Some(format!("monitor {monitor} could not be evaluated for most of the run: {cause}"))
+/// Monitor that can affect the verdict, but that could not be evaluated for a part of the run.
+pub(super) struct MonitorGap {
+    /// Whether the gap is half of the run or longer.
+    pub is_long: bool,
+    pub message: String,
+}
+
+/// Returns the gap of the monitor that has failed for the longest time.
+pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<MonitorGap> {
+    let (alerts, last) = (status.alerts.as_ref()?, status.recent_cycles.last()?);
+    let end = last.started_at + TimeDelta::milliseconds(last.duration_milliseconds);
+    let gap = |monitor: &MonitorPlan| {
+        let latest = alerts.items.iter().rfind(|it| it.monitor == monitor.name && it.alert == reason::MONITOR_FAILED);
+        let current =
+            latest.filter(|it| it.resolved_at.is_none()).map_or(0, |it| failed_milliseconds(alerts, it.since, end));
+        let earlier = alerts.monitors.iter().find(|it| it.name == monitor.name).map_or(0, |it| it.failed_milliseconds);
+        (earlier.saturating_add(current), monitor.name.clone(), latest)
+    };
+    let monitors = plan.monitors.iter().filter(|monitor| monitor.is_checked || can_fail_cycle(monitor));
+    let (milliseconds, name, latest) = monitors.map(gap).filter(|gap| gap.0 > 0).max_by_key(|gap| gap.0)?;
+    let percent =
+        (milliseconds.saturating_mul(100) / (end - alerts.first_cycle_at?).num_milliseconds().max(1)).min(100);
+    let share = if percent == 0 { "less than 1".to_owned() } else { percent.to_string() };
+    let cause = latest.map_or_else(String::new, |alert| format!(": {}", alert.cause));
+    let message = format!("monitor {name} could not be evaluated for {share}% of the run{cause}");
+    Some(MonitorGap { is_long: percent >= 50, message })
+}
+
+/// Returns the duration of a monitor's failure. The time before the first cycle doesn't count, because the setup can install the system.
+fn failed_milliseconds(alerts: &Alerts, from: DateTime<Utc>, until: DateTime<Utc>) -> i64 {
+    alerts.first_cycle_at.map_or(0, |first| (until - from.max(first)).num_milliseconds().max(0))
 }
 
 fn alert_name(alert: &Alert) -> String {
@@ -357,7 +388,7 @@ fn pod_series(stored: &MonitorStatus, monitor: &MonitorPlan) -> PodSeries {
 
 /// Returns the initial width of the buckets of a monitor in milliseconds.
 pub fn bucket_width(monitor: &MonitorPlan) -> u64 {
-    u64::try_from(monitor.interval.as_chrono().num_milliseconds()).unwrap_or(1)
+    u64::try_from(monitor.sample_interval().as_chrono().num_milliseconds()).unwrap_or(1)
 }
 
 /// Resolves all alerts of a finished run, because monitors no longer evaluate them.
@@ -373,23 +404,44 @@ pub(super) fn resolve_all(status: &mut SoakRunStatus, context: &mut Context<'_>)
     }
 }
 
-/// Returns whether a monitor that can fail a cycle has not been evaluated since the operator started. The phases of the cycle finished at
-/// `finished_at`. If the first evaluation takes too long, the cycle ends without it.
-pub(super) fn awaits_first_evaluation(plan: &Plan, finished_at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
+/// Returns whether a cycle whose phases finished at `finished_at` must wait for a monitor that can fail it. Such a monitor needs an
+/// evaluation since the operator started. If it watches objects, it must also have read them after the last step.
+pub(super) fn awaits_evaluation(plan: &Plan, finished_at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
     let is_outdated = context.outdated_until().is_some_and(|until| !context.has_reached(until));
-    let is_missing = plan.monitors.iter().any(|monitor| {
-        monitor.rules.iter().any(|rule| rule.policy != AlertPolicy::Record)
-            && (is_outdated || !context.observations.monitors.contains_key(&monitor.name))
-    });
-    is_missing && !context.has_reached(finished_at + FIRST_EVALUATION_TIMEOUT)
+    let mut is_missing = false;
+    for monitor in plan.monitors.iter().filter(|monitor| can_fail_cycle(monitor)) {
+        let is_new = !context.observations.monitors.contains_key(&monitor.name);
+        is_missing |=
+            monitor.is_watching() && request_evaluation(&monitor.name, finished_at, context) || is_outdated || is_new;
+    }
+    is_missing && !context.has_reached(finished_at + EVALUATION_TIMEOUT)
 }
 
-/// Returns whether a firing alert that would fail the next cycle may have ended while the operator was down. The first
-/// evaluation after a restart decides that.
-pub(super) fn needs_evaluation(plan: &Plan, status: &SoakRunStatus, context: &Context<'_>) -> bool {
-    let fails_cycles = |alert: &&Alert| alert.state == AlertState::Firing && alert.policy != AlertPolicy::Record;
-    status.alerts.iter().flat_map(|alerts| &alerts.items).filter(fails_cycles).any(|alert| {
+/// Requests an evaluation of a monitor, unless one has started since `at`. Returns whether it has requested one.
+fn request_evaluation(monitor: &str, at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
+    let read_at = context.observations.monitors.get(monitor).and_then(|it| it.read_at);
+    let is_behind = read_at.is_some_and(|read_at| read_at < at && at <= context.now);
+    if is_behind {
+        context.request(Effect::EvaluateMonitor(monitor.to_owned(), at));
+    }
+    is_behind
+}
+
+fn can_fail_cycle(monitor: &MonitorPlan) -> bool {
+    monitor.rules.iter().any(|rule| rule.policy != AlertPolicy::Record)
+}
+
+/// Returns whether a firing alert that would fail the next cycle may already have ended: while the operator was down, or since the
+/// last evaluation. The next evaluation decides that.
+pub(super) fn needs_evaluation(plan: &Plan, status: &mut SoakRunStatus, context: &mut Context<'_>) -> bool {
+    let Some(alerts) = &mut status.alerts else { return false };
+    let due_at = alerts.cycle_due_at.unwrap_or(context.now);
+    let mut is_needed = false;
+    for alert in alerts.items.iter().filter(|it| it.state == AlertState::Firing && it.policy != AlertPolicy::Record) {
         let is_known = plan.monitors.iter().any(|monitor| monitor.name == alert.monitor);
-        is_known && !context.observations.monitors.contains_key(&alert.monitor)
-    })
+        is_needed |= is_known && !context.observations.monitors.contains_key(&alert.monitor)
+            || request_evaluation(&alert.monitor, due_at, context) && !context.has_reached(due_at + EVALUATION_TIMEOUT);
+    }
+    alerts.cycle_due_at = is_needed.then_some(due_at);
+    is_needed
 }

@@ -49,7 +49,7 @@ impl Subject {
 }
 
 /// Result of the evaluation of a subject.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct SubjectEvaluation {
     pub name: String,
     pub sample: Option<f64>,
@@ -176,6 +176,8 @@ pub struct ActiveCondition {
 pub struct MonitorObservation {
     /// Time at which this process started the monitor.
     pub watched_since: DateTime<Utc>,
+    /// Time at which the last evaluation started.
+    pub read_at: Option<DateTime<Utc>>,
     /// Start and message of the current failure.
     pub error: Option<(DateTime<Utc>, String)>,
     /// Active conditions by index of the rule and name of the subject. They are outdated if [`is_known`](Self::is_known) returns false.
@@ -195,6 +197,8 @@ pub struct MonitorObservation {
     /// Time between two samples.
     pub interval_milliseconds: u64,
     is_checked: bool,
+    /// Whether the checks already have an evaluation for the current interval.
+    is_recorded: bool,
     /// Whether there was no evaluation yet.
     is_new: bool,
 }
@@ -202,11 +206,12 @@ pub struct MonitorObservation {
 impl MonitorObservation {
     /// Creates the state of a monitor that has not been evaluated.
     pub fn new(plan: &MonitorPlan, now: DateTime<Utc>) -> Self {
-        let width = u64::try_from(plan.interval.as_chrono().num_milliseconds()).unwrap_or(1);
+        let width = u64::try_from(plan.sample_interval().as_chrono().num_milliseconds()).unwrap_or(1);
         // Exact times show whether an evaluation was part of the setup or of the first cycle.
         let evaluations = Series::new(MAX_BUCKETS, 1);
         Self {
             watched_since: now,
+            read_at: None,
             error: None,
             active_conditions: BTreeMap::new(),
             failed_conditions: None,
@@ -217,6 +222,7 @@ impl MonitorObservation {
             is_checked: plan.is_checked,
             series: Series::new(MAX_BUCKETS, width),
             pods: PodSeries::new(MAX_POD_BUCKETS, width),
+            is_recorded: false,
             is_new: true,
         }
     }
@@ -289,10 +295,12 @@ impl MonitorObservation {
             }
             Ok(subjects) => subjects,
         };
-        if self.is_checked && (sampled || subjects.iter().any(|it| self.has_new_condition(&it.name, &it.matched_rules)))
-        {
+        // An evaluation that finds a new condition replaces the next regular one. Otherwise, checks would count the condition twice.
+        let is_new_condition = subjects.iter().any(|it| self.has_new_condition(&it.name, &it.matched_rules));
+        if self.is_checked && (is_new_condition || sampled && !self.is_recorded) {
             self.record_for_checks(now.timestamp_millis(), &subjects);
         }
+        self.is_recorded = !sampled && (self.is_recorded || is_new_condition);
         let error = subjects.iter().find_map(|subject| subject.error.as_deref());
         let mut changed = self.set_error(now, error) || is_new;
         let before = self.active_conditions.len();
@@ -359,6 +367,28 @@ mod tests {
         assert_eq!(update(200, json!(5)), (vec![0], [true; 3], false));
         assert_eq!(update(500, json!("n/a")), (vec![0, 2], [false, false, true], true));
         assert_eq!(update(200, json!(1)), (vec![], [true; 3], false));
+    }
+
+    #[test]
+    fn new_condition_counts_once_in_failure_rate() {
+        let alerts = json!([{"name": "Bad", "when": "object.bad"}]);
+        let monitor = json!({"name": "m", "resource": {"apiVersion": "v1", "kind": "ConfigMap"}, "alerts": alerts});
+        let plan = crate::monitor::parse(&[serde_json::from_value(monitor).unwrap()]).unwrap().remove(0);
+        let plan = MonitorPlan { is_checked: true, ..plan };
+        assert_eq!(plan.sample_interval().as_std().as_secs(), 1);
+        let mut observation = MonitorObservation::new(&plan, DateTime::UNIX_EPOCH);
+        // The condition is true for one of ten seconds.
+        for millis in (0..10_000).step_by(500) {
+            let matched_rules = Vec::from_iter((1_500..2_500).contains(&millis).then(|| (0, String::new())));
+            let subject = SubjectEvaluation { matched_rules, ..SubjectEvaluation::default() };
+            observation.update(
+                DateTime::from_timestamp_millis(millis).unwrap(),
+                Ok(vec![subject]),
+                millis % 1_000 == 0,
+            );
+        }
+        let total = observation.failures.total().unwrap();
+        assert!(total.count == 10 && (total.mean - 0.1).abs() < 1e-9, "{total:?}");
     }
 
     #[test]

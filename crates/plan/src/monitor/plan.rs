@@ -112,6 +112,18 @@ pub struct MonitorPlan {
     pub is_checked: bool,
 }
 
+impl MonitorPlan {
+    /// Returns whether the monitor is also evaluated after each change of its objects.
+    pub const fn is_watching(&self) -> bool {
+        matches!(self.source, Source::Resource(_) | Source::PodHealth(_))
+    }
+
+    /// Returns the time between two samples. For checks, watched objects are sampled every second, which needs no requests.
+    pub const fn sample_interval(&self) -> Duration {
+        if self.is_checked && self.is_watching() { Duration::from_secs(1) } else { self.interval }
+    }
+}
+
 /// Parses the monitors of a spec.
 pub fn parse(monitors: &[Monitor]) -> Result<Vec<MonitorPlan>, PlanError> {
     let mut usage_monitors = monitors.iter().enumerate().filter(|(_, monitor)| monitor.pod_usage.is_some());
@@ -193,8 +205,8 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
     rules.push(RulePlan {
         name: reason::MONITOR_FAILED.into(),
         when: None,
-        // A single failed evaluation is not reported.
-        hold_duration: interval,
+        // A single failed evaluation is not reported, so the next one needs time to finish.
+        hold_duration: Duration::from_millis(u64::try_from(interval.as_std().as_millis() * 3 / 2).unwrap_or(u64::MAX)),
         keep_firing_for: Duration::ZERO,
         severity: Severity::Warning,
         policy: AlertPolicy::Record,

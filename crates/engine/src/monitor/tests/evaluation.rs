@@ -97,7 +97,7 @@ fn monitor_without_alerts_has_defaults_of_its_source() {
             .map(|it| (it.name.clone(), it.severity, it.policy, it.hold_duration.as_std().as_secs()))
             .collect()
     };
-    let broken = || ("MonitorFailed".to_owned(), Warning, Record, 15);
+    let broken = || ("MonitorFailed".to_owned(), Warning, Record, 22);
     let rule = |name: &str, severity, seconds| (name.to_owned(), severity, FailCycle, seconds);
     let expected = [
         rule("OOMKilled", Critical, 0),

@@ -279,8 +279,9 @@ fn failed_monitor_fires_alert_and_keeps_others() {
     world.evaluate(2, None);
     assert_eq!(world.alerts(), [("High", Firing), ("MonitorFailed", Pending)]);
     world.evaluate(3, None);
+    world.evaluate(4, None);
     assert_eq!(world.alerts(), [("High", Firing), ("MonitorFailed", Firing)]);
-    world.evaluate(4, Some(1.0));
+    world.evaluate(5, Some(1.0));
     assert_eq!(world.alerts(), [("High", Resolved), ("MonitorFailed", Resolved)]);
     assert_eq!(world.status().phase, RunPhase::Running);
 }

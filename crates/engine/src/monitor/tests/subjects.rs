@@ -114,7 +114,7 @@ fn role_swap_resolves_only_alerts_of_previous_cluster() {
     world.evaluate_subjects(1, 0, &[("hub-a/old", 11.0)]);
     world.evaluate_subjects(2, 0, &[("hub-a/old", 1.0), ("hub-a/q", 21.0)]);
     world.evaluate_subjects(2, 1, &[("x=1", 11.0)]);
-    for seconds in [3, 4] {
+    for seconds in [3, 5] {
         world.evaluate(seconds, None);
     }
     let before = world.alert_status().items.clone();
@@ -158,4 +158,83 @@ fn run_is_inconclusive_if_required_monitor_never_works() {
         (1..5).for_each(|seconds| world.evaluate(seconds, None));
         assert_eq!(world.run_for(HOUR * 2).phase, phase, "{}", world.status().message);
     }
+}
+
+#[test]
+fn verdict_mentions_monitor_that_failed_and_recovered() {
+    for (minutes, phase, share) in [(20, RunPhase::Succeeded, "33%"), (40, RunPhase::Inconclusive, "66%")] {
+        let mut monitors = two_monitors();
+        monitors[0]["alerts"][0]["policy"] = "FailCycle".into();
+        let mut world = start(json!({"cycles": 1, "cycleTimeout": "2h", "monitors": monitors}));
+        world.evaluate_subjects(1, 1, &[("a", 1.0)]);
+        (1..5).for_each(|seconds| world.evaluate(seconds, None));
+        world.evaluate(1 + 60 * minutes, Some(1.0));
+        let status = world.run_for(HOUR * 2);
+        let expected = format!("monitor m could not be evaluated for {share} of the run: no answer");
+        assert!(status.phase == phase && status.message.contains(&expected), "{}", status.message);
+    }
+}
+
+#[test]
+fn cycle_waits_until_monitor_has_read_objects_after_last_step() {
+    let alerts = json!([{"name": "High", "when": "value > 10.0", "policy": "FailCycle"}]);
+    let resource = json!({"apiVersion": "v1", "kind": "ConfigMap"});
+    let mut world = start(json!({"monitors": [{"name": "m", "resource": resource, "value": "1", "alerts": alerts}]}));
+    let mut evaluate = |seconds, read_at, matched_rules| {
+        if let Some(observation) = world.monitors.get_mut("m") {
+            observation.read_at = Some(at(read_at));
+        }
+        world.observe_monitor(
+            seconds,
+            0,
+            Ok(vec![SubjectEvaluation { matched_rules, ..SubjectEvaluation::default() }]),
+        );
+        world.status().cycles
+    };
+    evaluate(1, 1, Vec::new());
+    assert_eq!(evaluate(3_600, 3_599, Vec::new()).completed, 0);
+    assert_eq!(evaluate(3_601, 3_601, vec![(0, String::new())]).failed, 1);
+}
+
+#[test]
+fn alert_fires_only_if_evaluation_confirms_its_duration() {
+    for (value, expected) in [(11.0, &[("High", Firing)][..]), (1.0, &[])] {
+        let mut world = world(json!({"for": "10s"}));
+        world.evaluate(1, Some(11.0));
+        world.monitors.get_mut("m").unwrap().read_at = Some(at(1));
+        world.now = at(12);
+        world.settle();
+        assert_eq!(world.alerts(), [("High", Pending)]);
+        world.monitors.get_mut("m").unwrap().read_at = Some(at(12));
+        world.evaluate(12, Some(value));
+        assert_eq!(world.alerts(), expected);
+    }
+}
+
+#[test]
+fn run_is_inconclusive_if_only_evaluation_of_required_monitor_fails() {
+    let mut monitor = two_monitors()[0].clone();
+    (monitor["interval"], monitor["alerts"][0]["policy"]) = ("2h".into(), "FailRun".into());
+    let mut world = start(json!({"cycles": 1, "cycleTimeout": "2h", "monitors": [monitor]}));
+    world.evaluate(1, None);
+    assert_eq!(world.run_for(HOUR * 2).phase, RunPhase::Inconclusive, "{}", world.status().message);
+}
+
+#[test]
+fn next_cycle_does_not_start_with_outdated_alert() {
+    let mut monitor = two_monitors()[0].clone();
+    monitor["alerts"][0]["policy"] = "FailCycle".into();
+    let mut world = start(json!({"cycles": 2, "cycleTimeout": "2h", "monitors": [monitor]}));
+    let mut evaluate = |seconds, read_at, value| {
+        if let Some(observation) = world.monitors.get_mut("m") {
+            observation.read_at = Some(at(read_at));
+        }
+        world.evaluate(seconds, Some(value));
+        world.status()
+    };
+    evaluate(1, 1, 11.0);
+    let status = evaluate(3_600, 3_599, 11.0);
+    assert_eq!((status.cycles.failed, status.current_section), (1, None));
+    let cycle = evaluate(3_602, 3_602, 1.0).current_section.unwrap();
+    assert_eq!(cycle_failure(world.plan(), &cycle, &world.status(), at(3_603)), None);
 }

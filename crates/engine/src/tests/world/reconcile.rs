@@ -199,7 +199,7 @@ impl World {
             }
             Effect::DeleteRun => self.delete(),
             Effect::Validate if !self.asked_to_validate && self.validation.is_some() => self.asked_to_validate = true,
-            Effect::StoreRecord | Effect::StoreSummary | Effect::ObserveStep(_) | Effect::Validate => return false,
+            _ => return false,
         }
         true
     }
