@@ -214,11 +214,23 @@ pub async fn call(client: &Client, method: Method, path: &str, body: Option<&Val
 
 /// Returns the state of a run.
 pub fn status(run: &Value) -> SoakRunStatus {
-    SoakRunStatus::deserialize(&run["status"]).unwrap_or_default()
+    // `SoakRunStatus::deserialize` would expect the content of the checkpoint.
+    serde_json::from_value(run["status"].clone()).unwrap_or_default()
 }
 
 /// Returns whether the first step of a run has succeeded.
 pub fn first_step_succeeded(run: &Value) -> bool {
     let phase = status(run).current_section.and_then(|section| section.phases.into_iter().next());
     phase.is_some_and(|phase| phase.steps.first().is_some_and(|step| step.state == StepState::Succeeded))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn status_includes_content_of_checkpoint() {
+        let written = SoakRunStatus { attempt: 1, infrastructure_failures: 1, ..SoakRunStatus::default() };
+        assert_eq!(status(&json!({"status": written})).infrastructure_failures, 1);
+    }
 }
