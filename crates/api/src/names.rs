@@ -175,7 +175,7 @@ pub mod reason {
         pub const STORE_UNAVAILABLE: &str = "StoreUnavailable";
         /// An injection or schedule waits for its next scheduled time.
         pub const SCHEDULED: &str = "Scheduled";
-        /// The kill switch is on. Active faults are reverted, and no new ones are injected.
+        /// The kill switch is on, or the operator has not read it yet. Active faults are reverted, and no new ones are injected.
         pub const HALTED: &str = "Halted";
         /// No object matches the target of an injection.
         pub const NO_MATCHING_TARGET: &str = "NoMatchingTarget";

@@ -111,6 +111,15 @@ impl InjectionMachine<'_> {
         self.status.termination_reason == reason::TARGET_MODIFIED && self.status.failure_message.is_empty()
     }
 
+    /// Returns the end of a message about a fault that has ended without a revert.
+    pub(super) fn describe_early_end(&self) -> &'static str {
+        if self.was_interrupted_after_deadline() {
+            "while the operator was down, possibly before its deadline"
+        } else {
+            "before its deadline"
+        }
+    }
+
     /// Returns the end of a message about a target that the operator has not restored.
     fn describe_unrestored(&self) -> String {
         let is_unrestored =
@@ -134,6 +143,7 @@ impl InjectionMachine<'_> {
         }
         self.status.recovered_at = healthy_at;
         let has_recovery = self.plan.is_ok_and(|plan| plan.recovery.is_some());
+        let ended_by_client = format!("Another client ended the fault {}", self.describe_early_end());
         let (reason, message) = match self.status.termination_reason.as_str() {
             "" if self.pending_effect().is_some() => (
                 reason::NO_EFFECT,
@@ -144,7 +154,7 @@ impl InjectionMachine<'_> {
             reason::ABORTED => (reason::ABORTED, "The injection was aborted"),
             reason::DELETED => (reason::DELETED, "The injection was deleted"),
             reason::HALTED => (reason::HALTED, "The kill switch ended the injection"),
-            reason::TARGET_MODIFIED => (reason::TARGET_MODIFIED, "Another client ended the fault before its deadline"),
+            reason::TARGET_MODIFIED => (reason::TARGET_MODIFIED, ended_by_client.as_str()),
             reason => (reason, "The injection ended early"),
         };
         let is_early = !self.status.termination_reason.is_empty();

@@ -329,7 +329,7 @@ impl InjectionMachine<'_> {
         if !is_due {
             self.check_effect();
         }
-        if !is_due || self.needs_last_check(deadline) {
+        if !is_due || self.needs_last_check() {
             let revertible =
                 |(index, entry): (usize, &JournalEntry)| (entry.revert != RevertAction::Nothing).then_some(index);
             let revertible: Vec<usize> = self.status.journal.iter().enumerate().filter_map(revertible).collect();
@@ -342,34 +342,39 @@ impl InjectionMachine<'_> {
             let Some(&(by_client, message)) = ended.iter().flatten().max_by_key(|(by_client, _)| *by_client) else {
                 return self.effects.extend(revertible.into_iter().map(InjectionEffect::CheckFault));
             };
-            self.emit_event(
-                ObjectEventType::Warning,
-                event::FAULT_ENDED,
-                format!("Fault ended before its deadline: {message}"),
-            );
+            let message = format!("Fault ended {}: {message}", self.describe_early_end());
+            self.emit_event(ObjectEventType::Warning, event::FAULT_ENDED, message);
             if by_client {
                 return self.start_reverting(reason::TARGET_MODIFIED, None);
             }
-        } else if self.may_have_missed_effect(deadline) {
+        } else if self.may_have_missed_effect() {
             return self.check_effect();
         }
         self.status.phase = InjectionPhase::Reverting;
         self.status.revert_started_at = Some(self.now);
     }
 
+    /// Returns whether the operator was down, or could not watch its cluster, after the deadline.
+    fn was_interrupted_after_deadline(&self) -> bool {
+        self.observations.interrupted_at > self.status.deadline
+    }
+
     /// Returns whether a fault that still exists may have had its effect while the operator was down. The revert then waits for one more
     /// evaluation.
-    fn may_have_missed_effect(&self, deadline: DateTime<Utc>) -> bool {
-        let InjectionObservations { interrupted_at, has_checked_fault, has_checked_effect, .. } = *self.observations;
-        interrupted_at > Some(deadline) && has_checked_fault && !has_checked_effect && self.pending_effect().is_some()
+    fn may_have_missed_effect(&self) -> bool {
+        let InjectionObservations { has_checked_fault, has_checked_effect, .. } = *self.observations;
+        self.was_interrupted_after_deadline()
+            && has_checked_fault
+            && !has_checked_effect
+            && self.pending_effect().is_some()
     }
 
     /// Returns whether another client may have ended the fault while the operator was down. After the revert has started, the targets
     /// no longer show which client restored them. Helpers end their faults themselves.
-    fn needs_last_check(&self, deadline: DateTime<Utc>) -> bool {
+    fn needs_last_check(&self) -> bool {
         let (journal, observations) = (&self.status.journal, self.observations);
         let has_ended = |index| matches!(observations.entries.get(&index), Some(EntryObservation::Ended { .. }));
-        observations.interrupted_at > Some(deadline)
+        self.was_interrupted_after_deadline()
             && !journal.is_empty()
             && journal.iter().all(|entry| !matches!(entry.revert, RevertAction::Nothing | RevertAction::Helper(_)))
             && (!observations.has_checked_fault || (0..journal.len()).all(has_ended))
@@ -442,12 +447,7 @@ impl InjectionMachine<'_> {
         // An injection that ended early can have affected some of its targets.
         let affected = self.status.journal.iter().filter_map(|entry| entry.injected_at).max();
         self.status.injected_at = self.status.injected_at.or(affected);
-        // If the check after an interruption got no response, the revert that follows it shows whether the fault had ended.
-        if self.observations.has_checked_fault
-            && self.observations.interrupted_at > self.status.deadline
-            && self.status.termination_reason.is_empty()
-            && self.status.journal.iter().all(|entry| entry.state == EntryState::Superseded)
-        {
+        if self.may_have_missed_end() && self.status.journal.iter().all(|entry| entry.state == EntryState::Superseded) {
             self.status.termination_reason = reason::TARGET_MODIFIED.into();
         }
         self.report_revert();
@@ -456,6 +456,20 @@ impl InjectionMachine<'_> {
             _ if ended_early => self.finish_reverted(None),
             Ok(plan) if plan.recovery.is_some() => self.status.phase = InjectionPhase::Recovering,
             _ => self.finish_reverted(Some(now)),
+        }
+    }
+
+    /// Returns whether only the revert can show that another client has ended the fault while the operator was down: the last check got no
+    /// response, or the injection was aborted before that check.
+    fn may_have_missed_end(&self) -> bool {
+        let (status, observations) = (&self.status, self.observations);
+        match status.termination_reason.as_str() {
+            "" => observations.has_checked_fault && self.was_interrupted_after_deadline(),
+            reason::ABORTED => {
+                status.injected_at.is_some_and(|at| observations.interrupted_at > Some(at))
+                    && status.journal.iter().all(|entry| matches!(entry.revert, RevertAction::Fields { .. }))
+            }
+            _ => false,
         }
     }
 

@@ -410,4 +410,18 @@ fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
         observations.entries = (0..status.journal.len()).map(|index| (index, observation.clone())).collect();
         assert_eq!(world.decide(&observations).status.termination_reason, reason::TARGET_MODIFIED);
     }
+    let message = world.decide(&observations).status.message;
+    assert!(message.starts_with("Another client ended the fault while the operator was down, possibly"), "{message}");
+}
+
+#[test]
+fn abort_after_downtime_of_operator_reports_fault_that_client_has_ended() {
+    let mut world = World::new(&json!({"duration": "1h"})).in_phase(InjectionPhase::Injected);
+    world.advance_time(TimeDelta::minutes(10));
+    world.injection.spec.abort = true;
+    let entries = [(0, EntryObservation::TargetModified { message: String::new() })].into();
+    let mut observations = InjectionObservations { entries, ..InjectionObservations::default() };
+    assert_eq!(world.decide(&observations).status.reason, reason::ABORTED);
+    observations.interrupted_at = Some(world.now);
+    assert_eq!(world.decide(&observations).status.reason, reason::TARGET_MODIFIED);
 }
