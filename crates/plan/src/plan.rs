@@ -48,8 +48,6 @@ const DEFAULT_CLEANUP_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 const DEFAULT_BACKOFF: Duration = Duration::from_secs(1);
 /// Number of copies of the parameters that count towards the memory of a plan. Each running step has one.
 const PARAMETER_COPIES: usize = 8;
-/// Maximum memory of a parsed expression for each byte of its text.
-const PARSED_EXPRESSION_FACTOR: usize = 80;
 /// Maximum length of the path and of the problem of an error, in bytes. Both can quote the spec, and errors are cached.
 const MAX_ERROR_PART: usize = 2_048;
 /// Maximum memory for the samples of a check, in the status and in its monitor.
@@ -255,7 +253,7 @@ impl Plan {
             + STEP_STATUS_BYTES * steps
             + CONCURRENT_STEP_BYTES * concurrent_steps
             + CHECK_BYTES * criteria.checks.len()
-            + PARSED_EXPRESSION_FACTOR * names.expression_bytes()
+            + crate::expr::PARSED_FACTOR * names.expression_bytes()
             + PARAMETER_COPIES * parameters.values().map(String::len).sum::<usize>();
         clusters.check_steps(setup.iter().chain(&phases).chain(&cleanup))?;
         if results.object_store.is_none() {

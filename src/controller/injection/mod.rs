@@ -44,7 +44,7 @@ use soak_net::{
 };
 use soak_plan::{
     PlanError,
-    expr::MAX_TOTAL_SOURCE_BYTES,
+    expr::{MAX_TOTAL_SOURCE_BYTES, PARSED_FACTOR},
     injection::{InjectionObservations, InjectionPlan, RecoveryState},
 };
 
@@ -158,8 +158,7 @@ impl Reconciler for InjectionContext {
             return Ok(Turn { namespace: fair::namespace_for_reverts(&namespace), _permits: vec![permit] });
         }
         let permit = self.preparation_permits.acquire(&namespace).await;
-        // A parsed expression takes up to 80 times as much memory as its source.
-        let plan_bytes = 80 * cached.parsed_size().min(MAX_TOTAL_SOURCE_BYTES);
+        let plan_bytes = PARSED_FACTOR * cached.parsed_size().min(MAX_TOTAL_SOURCE_BYTES);
         let memory = soak_net::memory::acquire(&namespace, cached.parsed_size().min(MAX_TREE) + plan_bytes).await;
         Ok(Turn { namespace, _permits: vec![permit, memory] })
     }

@@ -203,7 +203,8 @@ pub(super) fn charge_optional<'b, 'v>(mut arguments: Vec<CowVal<'b, 'v>>) -> Res
 fn may_be_large(value: &dyn Val) -> bool {
     value.downcast_ref::<CelList>().is_some()
         || value.downcast_ref::<CelMap>().is_some()
-        || value.downcast_ref::<CelOptional>().and_then(CelOptional::inner).is_some_and(may_be_large)
+        || (value.downcast_ref::<CelOptional>().and_then(CelOptional::inner))
+            .is_some_and(|inner| inner.downcast_ref::<CelOptional>().is_some() || may_be_large(inner))
         || text_bytes(value) > MAX_FREE_OPERAND
 }
 
@@ -282,6 +283,7 @@ pub(super) fn spend_size(value: &dyn Val) -> Result<(), ExecutionError> {
     } else if let Some(bytes) = value.downcast_ref::<CelBytes>() {
         spend_bytes(bytes.inner().len())
     } else if let Some(inner) = value.downcast_ref::<CelOptional>().and_then(CelOptional::inner) {
+        spend(1)?;
         spend_size(inner)
     } else {
         spend(1)
@@ -300,6 +302,7 @@ pub(super) fn allocate_copy(value: &dyn Val) -> Result<(), ExecutionError> {
             allocate_copy(value.as_ref())
         })
     } else if let Some(inner) = value.downcast_ref::<CelOptional>().and_then(CelOptional::inner) {
+        allocate(VALUE_BYTES)?;
         allocate_copy(inner)
     } else {
         allocate(VALUE_BYTES + text_bytes(value))
@@ -392,7 +395,12 @@ pub(super) fn without_charge(expr: &IdedExpr) -> &IdedExpr {
 fn rewrite(expr: &mut IdedExpr, in_loop: bool) {
     match &mut expr.expr {
         Expr::Unspecified | Expr::Ident(_) | Expr::Literal(_) => {}
-        Expr::Select(select) => rewrite(&mut select.operand, in_loop),
+        Expr::Select(select) => {
+            rewrite(&mut select.operand, in_loop);
+            if select.test && is_optional_lookup(&select.operand) {
+                wrap(&mut select.operand, CHARGE_OPERAND);
+            }
+        }
         Expr::List(list) => list.elements.iter_mut().for_each(|element| rewrite_copied(element, in_loop)),
         Expr::Map(map) => map.entries.iter_mut().for_each(|entry| rewrite_entry(&mut entry.expr, in_loop)),
         Expr::Struct(message) => message.entries.iter_mut().for_each(|entry| rewrite_entry(&mut entry.expr, in_loop)),
@@ -525,9 +533,15 @@ fn charge_operands(call: &mut CallExpr) {
         call.args.iter().skip(usize::from(LOOKUPS.contains(&name))).any(|it| !matches!(it.expr, Expr::Literal(_)));
     for (index, operand) in call.target.as_deref_mut().into_iter().chain(&mut call.args).enumerate() {
         let is_searched = index == 0 && name == operators::IN;
+        // The errors of methods such as `getHours` contain the time zone.
+        let is_time_zone = index > 0 && name.starts_with("get");
         if index > 0 && LOOKUPS.contains(&name) {
             wrap(operand, CHARGE_KEY);
-        } else if is_searched || COPY_INTO_ERRORS.contains(&name) || keeps_operands && is_optional_lookup(operand) {
+        } else if is_searched
+            || is_time_zone
+            || COPY_INTO_ERRORS.contains(&name)
+            || keeps_operands && is_optional_lookup(operand)
+        {
             wrap(operand, CHARGE_OPERAND);
         }
     }

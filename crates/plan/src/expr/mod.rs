@@ -22,6 +22,7 @@ mod quantity;
 mod readiness;
 mod scan;
 mod scope;
+mod syntax;
 mod template;
 mod types;
 mod variables;
@@ -48,6 +49,8 @@ pub use variables::{Reference, VariableNames};
 pub const MAX_SOURCE_BYTES: usize = 4_096;
 /// Maximum total length of expressions that are in memory together, such as those of a string or a run, in bytes.
 pub const MAX_TOTAL_SOURCE_BYTES: usize = 64 << 10;
+/// Maximum memory of a parsed expression for each byte of its text.
+pub const PARSED_FACTOR: usize = 320;
 /// Maximum nesting of brackets, operators, selections and calls.
 pub const MAX_DEPTH: usize = 32;
 /// Maximum nesting of loops (all, exists, map, filter and others).

@@ -6,29 +6,18 @@ use cel::{
     Context,
     common::{ast::IdedExpr, value::Val},
     objects::Value,
-    parser::ParseErrors,
 };
 
 use super::{
-    ExprError, MAX_DEPTH, MAX_SOURCE_BYTES, MAX_VALUE_DEPTH, Scope, VariableNames, blocking,
+    ExprError, MAX_SOURCE_BYTES, MAX_VALUE_DEPTH, Scope, VariableNames, blocking,
     check::{CheckResult, check},
     environment::ENVIRONMENT,
-    error::{Quoted, SourceLocation},
+    error::Quoted,
     explain::explain,
-    meter,
-    scan::{ScanEnd, scan},
+    meter, syntax,
     types::Type,
     variables::OwnedReference,
 };
-
-/// Maximum number of consecutive operators and selections that the recursive parser receives. The parsed expression is limited to
-/// [`MAX_DEPTH`].
-const MAX_CHAIN: usize = 4 * MAX_DEPTH;
-/// Maximum number of characters of a parser message that an error contains.
-const MAX_PARSER_MESSAGE_CHARS: usize = 160;
-
-/// Stack for the parser, in bytes. Only the part that the parser uses takes memory.
-const PARSER_STACK: usize = 128 << 20;
 
 #[derive(Debug)]
 pub(super) struct Program {
@@ -44,31 +33,7 @@ impl Program {
         if source.len() > MAX_SOURCE_BYTES {
             return Err(ExprError::TooLong { bytes: source.len() });
         }
-        if source.trim().is_empty() {
-            return Err(ExprError::Syntax {
-                expression: Quoted::new(source),
-                location: SourceLocation::UNKNOWN,
-                problem: "the expression is empty".to_owned(),
-            });
-        }
-        let scan_result = scan(source);
-        if let ScanEnd::Brace(at) = scan_result.end {
-            let location = SourceLocation::after(&source[..at]);
-            return Err(ExprError::Syntax {
-                expression: Quoted::new(source),
-                location,
-                problem: "`}` has no opening `{`".to_owned(),
-            });
-        }
-        if scan_result.depth > MAX_DEPTH || scan_result.chain > MAX_CHAIN {
-            return Err(ExprError::TooDeep { expression: Quoted::new(source) });
-        }
-        // The parser continues inside invalid literals, so it can find more levels than the scan. The generated code can also panic. Neither
-        // must end the process.
-        let parse = || ENVIRONMENT.parser().enable_ident_escape_syntax(true).parse_with_source_info(source);
-        let parsed = stacker::grow(PARSER_STACK, || catch_unwind(parse));
-        let (mut expr, info) =
-            parsed.map_err(|_| internal_error(source))?.map_err(|errors| syntax_error(source, errors))?;
+        let (mut expr, info) = syntax::parse(source)?;
         let check_result =
             catch_unwind(AssertUnwindSafe(|| check(&expr, &info, variables))).map_err(|_| internal_error(source))??;
         meter::instrument(&mut expr, source);
@@ -120,43 +85,9 @@ impl Program {
     }
 }
 
-fn internal_error(source: &str) -> ExprError {
+pub(super) fn internal_error(source: &str) -> ExprError {
     ExprError::Evaluation {
         expression: Quoted::new(source),
         problem: "the interpreter has a defect; rephrase the expression, and please report the problem".to_owned(),
     }
-}
-
-fn syntax_error(source: &str, errors: ParseErrors) -> ExprError {
-    let expression = Quoted::new(source);
-    let Some(first) = errors.errors.into_iter().next() else { return internal_error(source) };
-    let location = SourceLocation::at(
-        u32::try_from(first.pos.0).unwrap_or_default(),
-        u32::try_from(first.pos.1).unwrap_or_default(),
-    );
-    if first.msg.contains("recursion") {
-        return ExprError::TooDeep { expression };
-    }
-    ExprError::Syntax { expression, location, problem: describe_syntax_error(&first.msg) }
-}
-
-/// Returns the message of the parser without its list of tokens, and a hint for common mistakes.
-fn describe_syntax_error(message: &str) -> String {
-    let message = message.trim_start_matches("Syntax error: ");
-    let short = message.split(" expecting ").next().unwrap_or(message);
-    let short: String = short.chars().take(MAX_PARSER_MESSAGE_CHARS).collect();
-    let hint = if message.contains("<EOF>") {
-        ": the expression is incomplete"
-    } else if message.contains("error at: '= ") || message.ends_with("error at: '='") {
-        ": to compare, write `==`"
-    } else if message.contains("error at: '$'") {
-        ": write expressions without `${...}` here"
-    } else if message.contains("error at: '& ") || message.contains("error at: '| ") {
-        ": write `&&` for and, `||` for or"
-    } else if message.contains("error at: '\"") || message.contains("error at: ''") {
-        ": a string is not closed"
-    } else {
-        ""
-    };
-    format!("{short}{hint}")
 }

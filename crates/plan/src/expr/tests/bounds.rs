@@ -129,3 +129,24 @@ fn deepest_expressions_fit_small_stack() {
     });
     small.unwrap().join().unwrap();
 }
+
+#[test]
+fn parsed_expression_takes_at_most_its_estimated_memory() {
+    let source = format!("object.all(a, [{}] == [])", vec![["a"; 20].join("<"); 100].join(","));
+    let parse = || Condition::parse(&source, &variable_names()).unwrap();
+    // The parser fills its caches.
+    drop(parse());
+    let mut parsed = None;
+    let allocated = allocation_counter::measure(|| parsed = Some(parse()));
+    // The allocator needs up to 16 bytes for each block.
+    let bytes = allocated.bytes_current + 16 * allocated.count_current;
+    assert!(bytes <= i64::try_from(crate::expr::PARSED_FACTOR * source.len()).unwrap(), "{allocated:?}");
+}
+
+#[test]
+fn each_level_of_nested_optional_values_is_charged() {
+    let nest = format!(".map(v, {}v{})", "optional.of(".repeat(20), ")".repeat(20));
+    let source = format!("[1]{}.all(v, size(lists.range(10000).map(i, v)) > 0)", nest.repeat(5));
+    let result = Expression::parse(&source, &variable_names()).unwrap().evaluate(&Scope::new());
+    assert!(matches!(result, Err(ExprError::TooCostly { .. })), "{result:?}");
+}

@@ -50,6 +50,13 @@ fn invalid_syntax_is_rejected() {
         ("true}", "has no opening `{`"),
         ("'äöü' == 1 2", "(column 12)"),
         ("1 2", "not valid CEL"),
+        // These would hold the lock of the parser for a long time.
+        ("-1[-1[[1, 1]]]", "(column 3): a number has no fields"),
+        ("-1.5 // comment\n.size()", "a number has no fields"),
+        ("'\n-1[1] //'", "a string has a line break"),
+        (r"rb'\' + ' -1[1] //'", "an invalid prefix"),
+        ("r'''\0 -1[1] //'''", "unexpected character"),
+        ("-1 # [1]", "unexpected character"),
     ] {
         let text = parse_error(source);
         assert!(text.contains(part), "{source}: {text}");
@@ -74,7 +81,7 @@ fn certain_type_error_is_rejected() {
         ("1 in 2", "`in` does not take an int and an int"),
         ("object.all(x, 1)", "expected a bool, got an int"),
         ("'abc'.all(x, true)", "a loop requires a list or a map, got a string"),
-        ("1.size() == 1", "an int has no method `size`"),
+        ("(1).size() == 1", "an int has no method `size`"),
         ("'a'.b == 1", "a string has no field `b`"),
         ("[1]['a'] == 1", "a list index must be an int"),
         ("size(1, 2) == 1", "`size` takes 1 argument, got 2"),
