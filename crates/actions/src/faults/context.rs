@@ -21,7 +21,7 @@ use soak_net::{
         client::Account,
         error::{ApiFailure, Class},
         kinds::group_version_kind,
-        object::{ObjectClient, is_path_segment},
+        object::{MAX_UID, ObjectClient, is_path_segment},
     },
     request::Networks,
 };
@@ -34,8 +34,6 @@ pub const MAX_DECISION_AGE: Duration = Duration::from_secs(4);
 pub(super) const TOO_SLOW: &str = "the API server responds too slowly to inject the fault safely; trying again";
 /// Maximum size of a journal as JSON. The journal is part of a status, so it must be small (S11).
 const MAX_JOURNAL_BYTES: usize = 256 * 1_024;
-/// Maximum length of a UID in bytes. The API server of a tenant can return any string, and each claimed field has a copy.
-const MAX_UID: usize = 128;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InjectionIdentity {

@@ -20,7 +20,6 @@ use hyper_util::{
     client::legacy::{self, connect::HttpConnector},
     rt::{TokioExecutor, TokioTimer},
 };
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ListMeta;
 use kube::{
     Client, Config,
     client::{Body, ConfigExt},
@@ -29,11 +28,12 @@ use lru::LruCache;
 use serde::Deserialize;
 use tower::{BoxError, Service, ServiceBuilder};
 
-use super::error::DeadlineExceeded;
+use super::{error::DeadlineExceeded, object::MAX_UID};
 use crate::{
     fair::{self, FairPermit, FairSemaphore, NAMESPACE},
     log_limit::LogLimit,
     memory::{CacheMemory, Input, OutOfMemory},
+    pages::PAGE_SIZE,
     request::{Networks, TENANT_HEADER, TENANT_HEADER_VALUE},
 };
 use soak_api::{
@@ -51,9 +51,10 @@ const MAX_RESPONSE: usize = 4 << 20;
 const MAX_EVENT: usize = 2 << 20;
 /// Number of copies of an event for which the buffers of a watch have room.
 const EVENT_COPIES: usize = 4;
-/// Maximum length of a resourceVersion or a continue token from another cluster, in bytes. Those of Kubernetes have less than 1 KiB. kube
-/// keeps the last ones of each watch.
-const MAX_VERSION: usize = 16 << 10;
+/// Maximum length of a name, a namespace or a resourceVersion from another cluster, in bytes.
+const MAX_IDENTIFIER: usize = 1 << 10;
+/// Maximum length of a continue token from another cluster, in bytes. Those of Kubernetes have less than 1 KiB.
+const MAX_CONTINUE_TOKEN: usize = 16 << 10;
 /// Maximum length of the headers of a response from another cluster, in bytes.
 const MAX_HEADERS: usize = 64 << 10;
 /// Maximum number of unused connections to another cluster.
@@ -107,9 +108,9 @@ pub fn connect_restricted(config: &Config, networks: &Networks) -> kube::Result<
                 .pool_max_idle_per_host(MAX_IDLE_CONNECTIONS)
                 .build(connector),
         );
-    let namespace = config.default_namespace.clone();
-    let raw = Client::new(service, namespace.clone());
-    Ok(Client::new(LimitedService { inner: raw, deadline: CALL_DEADLINE, remote: true }, namespace))
+    // All requests name their namespace. That of the kubeconfig can be long, and each clone of the client would copy it.
+    let raw = Client::new(service, "default");
+    Ok(Client::new(LimitedService { inner: raw, deadline: CALL_DEADLINE, remote: true }, "default"))
 }
 
 /// Service account that a client impersonates.
@@ -266,11 +267,12 @@ impl Service<Request<Body>> for LimitedService {
         Box::pin(async move {
             let answer = async {
                 let (parts, body) = inner.send(request).await.map_err(BoxError::from)?.into_parts();
+                // kube parses responses with any other status, such as 300, as objects.
+                let is_error = parts.status.is_client_error() || parts.status.is_server_error();
                 let body = match kind {
                     ResponseKind::Log if parts.status.is_success() => body.map_err(BoxError::from).boxed_unsync(),
                     ResponseKind::Proxy => body.map_err(BoxError::from).boxed_unsync(),
-                    // kube parses each line of a response as an event, unless the status is an error.
-                    ResponseKind::Watch if !(400..600).contains(&parts.status.as_u16()) => {
+                    ResponseKind::Watch if !is_error => {
                         let memory = CacheMemory::for_current_task();
                         let mut events = EventBuffer { max_tree, remote, memory, ..EventBuffer::default() };
                         let chunks = body.into_data_stream().map_err(BoxError::from);
@@ -279,12 +281,11 @@ impl Service<Request<Body>> for LimitedService {
                     }
                     _ => {
                         let mut input = read_body(body).await?;
-                        let tree = input.prepare().await?;
-                        let mut list = Versioned::default();
-                        if is_remote_list && parts.status.is_success() {
-                            list = serde_json::from_slice(input.as_ref())?;
-                        }
-                        if tree > max_tree || !list.has_short_version() {
+                        let is_too_large = input.prepare().await? > max_tree
+                            || is_remote_list
+                                && !is_error
+                                && !serde_json::from_slice::<Page>(input.as_ref())?.is_within_limits();
+                        if is_too_large {
                             return Err(TooLarge { limit: MAX_RESPONSE }.into());
                         }
                         Full::new(Bytes::from_owner(input)).map_err(BoxError::from).boxed_unsync()
@@ -312,25 +313,67 @@ async fn read_body(body: Body) -> Result<Input, BoxError> {
     Ok(input)
 }
 
-/// List, or the object of an event.
+/// Page of a list from another cluster.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Versioned {
-    metadata: ListMeta,
+struct Page {
+    metadata: Identifiers,
+    items: Option<Vec<Identified>>,
 }
 
-/// Event of a watch.
+impl Page {
+    /// Returns whether the identifiers are short, and kube can keep the page while it waits for the next one. Some APIs ignore the size of
+    /// pages, but they return the whole list at once.
+    fn is_within_limits(&self) -> bool {
+        let items = self.items.as_deref().unwrap_or_default();
+        let is_last = self.metadata.continue_.0 == 0;
+        self.metadata.are_short()
+            && items.iter().all(|item| item.metadata.are_short())
+            && (is_last || items.len() <= PAGE_SIZE as usize)
+    }
+}
+
+/// Event of a watch from another cluster.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct VersionedEvent {
-    object: Versioned,
+struct IdentifiedEvent {
+    object: Identified,
 }
 
-impl Versioned {
-    /// Returns whether the version and the continue token have at most [`MAX_VERSION`] bytes.
-    fn has_short_version(&self) -> bool {
-        let ListMeta { continue_, resource_version, .. } = &self.metadata;
-        continue_.iter().chain(resource_version).all(|text| text.len() <= MAX_VERSION)
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Identified {
+    metadata: Identifiers,
+}
+
+/// Fields that identify an object or a list. kube and the operator copy them, for example into the keys of maps.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Identifiers {
+    name: Length,
+    namespace: Length,
+    uid: Length,
+    resource_version: Length,
+    #[serde(rename = "continue")]
+    continue_: Length,
+}
+
+impl Identifiers {
+    fn are_short(&self) -> bool {
+        self.uid.0 <= MAX_UID
+            && [&self.name, &self.namespace, &self.resource_version].iter().all(|length| length.0 <= MAX_IDENTIFIER)
+            && self.continue_.0 <= MAX_CONTINUE_TOKEN
+    }
+}
+
+/// Length of a string in bytes.
+#[derive(Default, Deserialize)]
+#[serde(from = "Option<String>")]
+struct Length(usize);
+
+impl From<Option<String>> for Length {
+    fn from(text: Option<String>) -> Self {
+        Self(text.map_or(0, |text| text.len()))
     }
 }
 
@@ -396,10 +439,10 @@ impl EventBuffer {
             if !part.ends_with(b"\n") {
                 continue;
             }
-            let has_short_version = |event: VersionedEvent| event.object.has_short_version();
+            let is_valid = |event: IdentifiedEvent| event.object.metadata.are_short();
             if std::mem::take(&mut self.too_long)
                 || tree_bytes(&self.line) > self.max_tree
-                || self.remote && !serde_json::from_slice(&self.line).is_ok_and(has_short_version)
+                || self.remote && !serde_json::from_slice(&self.line).is_ok_and(is_valid)
             {
                 static DROPPED: LogLimit = LogLimit::new();
                 if let Some(events) = DROPPED.count() {
@@ -428,6 +471,7 @@ mod tests {
         Api,
         api::{ListParams, WatchParams},
     };
+    use serde_json::json;
     use soak_api::limits;
     use tokio::{
         io::{AsyncReadExt, AsyncWriteExt},
@@ -487,7 +531,7 @@ mod tests {
     /// kube keeps the last version as long as a watch is open.
     #[tokio::test]
     async fn long_version_from_other_cluster_is_rejected() {
-        let long = "1".repeat(MAX_VERSION + 1);
+        let long = "1".repeat(MAX_CONTINUE_TOKEN + 1);
         let bookmark = |field: &str, version: &str| {
             let object = format!(r#"{{"apiVersion":"v1","kind":"Pod","metadata":{{"{field}":"{version}"}}}}"#);
             format!("{{\"type\":\"BOOKMARK\",\"object\":{object}}}\n")
@@ -505,6 +549,36 @@ mod tests {
         let events = pods.watch(&WatchParams::default(), "0").await.unwrap();
         assert_eq!(events.try_collect::<Vec<_>>().await.unwrap().len(), 1);
         assert!(limits::is_too_large(&pods.list(&ListParams::default()).await.unwrap_err()));
+    }
+
+    #[tokio::test]
+    async fn page_from_other_cluster_is_rejected_if_it_would_keep_much_memory() {
+        let long = "a".repeat(MAX_IDENTIFIER + 1);
+        for (count, metadata, next, is_accepted) in [
+            (PAGE_SIZE, json!({"name": "a", "uid": "1"}), "x", true),
+            (PAGE_SIZE + 1, json!({}), "x", false),
+            (1_000, json!({}), "", true),
+            (1, json!({"uid": long}), "", false),
+            (1, json!({"name": long}), "", false),
+        ] {
+            for status in [200, 300, 600] {
+                let items = vec![json!({"metadata": metadata}); count as usize];
+                let page = json!({"metadata": {"continue": next}, "items": items}).to_string().into_bytes();
+                let inner =
+                    client(move |_| ready(Ok(Response::builder().status(status).body(page.clone().into()).unwrap())));
+                let remote = LimitedService { inner, deadline: CALL_DEADLINE, remote: true };
+                let list = Api::<Pod>::all(Client::new(remote, "default")).list(&ListParams::default()).await;
+                assert_eq!(list.is_ok(), is_accepted, "{status}, {count}, {metadata}");
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn client_for_other_cluster_does_not_copy_namespace_of_kubeconfig() {
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let mut config = Config::new(http::Uri::from_static("http://192.0.2.7"));
+        config.default_namespace = "a".repeat(100_000);
+        assert_eq!(connect_restricted(&config, &Networks::default()).unwrap().default_namespace(), "default");
     }
 
     /// The server of a tenant can send a part of each response and then nothing.

@@ -9,6 +9,7 @@ use kube::{
 use serde_saphyr::budget::{Budget, parse_yaml};
 
 use crate::request::Networks;
+use soak_api::limits::tree_bytes;
 
 /// Maximum length of a kubeconfig in bytes.
 pub(super) const MAX_BYTES: usize = 262_144;
@@ -16,6 +17,8 @@ pub(super) const MAX_BYTES: usize = 262_144;
 const MAX_VALUES: usize = 4_096;
 /// Maximum depth of nested values.
 const MAX_DEPTH: usize = 12;
+/// Maximum size of the user and the server URL together, in bytes. Each connection has a copy of them.
+const MAX_USER_BYTES: usize = 32 << 10;
 
 /// The kubeconfig is invalid or not allowed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -67,6 +70,14 @@ pub async fn read(text: &[u8], networks: &Networks) -> Result<Config, InvalidKub
     let config = Config::from_custom_kubeconfig(config, &KubeConfigOptions::default())
         .await
         .map_err(|error| bad(describe_error(&error)))?;
+    // The client would repeat each key for each of its values.
+    if config.auth_info.impersonate_user_extra.is_some() {
+        return Err(bad("as-user-extra is not supported"));
+    }
+    let user_bytes = tree_bytes(&serde_json::to_vec(&config.auth_info).unwrap_or_default());
+    if user_bytes + config.cluster_url.to_string().len() > MAX_USER_BYTES {
+        return Err(InvalidKubeconfig(format!("the user and the server must have at most {MAX_USER_BYTES} bytes")));
+    }
     let host = config.cluster_url.host().unwrap_or_default();
     networks.check_host(host).map_err(|refused| InvalidKubeconfig(format!("server: {refused}")))?;
     Ok(config)
@@ -144,6 +155,21 @@ mod tests {
             });
             assert!(peak.bytes_max < 16 << 20, "{peak:?}");
             assert_eq!(result.unwrap().is_err(), text.len() > 50_000 || text.contains('*'), "{}", text.len());
+        }
+    }
+
+    #[tokio::test]
+    async fn user_that_makes_each_request_large_is_rejected() {
+        let (long, many) = ("a".repeat(MAX_USER_BYTES), "a, ".repeat(1_000));
+        for (path, user, problem) in [
+            ("", format!("token: {long}"), "at most 32768 bytes"),
+            (long.as_str(), "token: a".into(), "at most 32768 bytes"),
+            ("", format!("as: a, as-groups: [{many}]"), "at most 32768 bytes"),
+            ("", format!("as: a, as-user-extra: {{key: [{many}]}}"), "as-user-extra"),
+        ] {
+            let text = kubeconfig(&format!("https://192.0.2.7/{path}"), "", &user);
+            let error = read(text.as_bytes(), &Networks::default()).await.map(drop).unwrap_err();
+            assert!(error.to_string().contains(problem), "{error}");
         }
     }
 

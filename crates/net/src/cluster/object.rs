@@ -10,13 +10,15 @@ use serde_json::Value;
 use super::{
     confirm::retry_until_confirmed,
     error::{ApiFailure, Class},
-    kinds::Kind,
+    kinds::{Kind, uid},
     watches::{ResponseState, Watches},
 };
 use soak_api::{names::RUN_FIELD_MANAGER, step::PatchType};
 
 /// Request timeout of [`WriteMode::ShortTimeout`] in seconds.
 pub const SHORT_TIMEOUT_SECONDS: u32 = 5;
+/// Maximum length of a UID in bytes. The API server of a tenant can return any string, and steps and journals keep it.
+pub const MAX_UID: usize = 128;
 
 /// Client for one object.
 pub struct ObjectClient {
@@ -40,6 +42,7 @@ impl ObjectClient {
         let object =
             retry_until_confirmed(Class::Forbidden, async || Ok(self.api().get_opt(&self.name).await?)).await?;
         if let Some(object) = &object {
+            check_uid(object)?;
             self.assume(ResponseState::Object(object));
         }
         Ok(object)
@@ -141,7 +144,8 @@ impl ObjectClient {
                 .header(http::header::CONTENT_TYPE, content_type)
                 .body(body.clone())
                 .map_err(|error| ApiFailure::definite(Class::Invalid, error.to_string()))?;
-            Ok(self.client.request(request).await?)
+            let object = self.client.request(request).await?;
+            check_uid(&object).map(|()| object)
         };
         // The caller repeats dry runs itself.
         if mode == WriteMode::DryRun {
@@ -158,6 +162,16 @@ impl ObjectClient {
         }
         Ok(object)
     }
+}
+
+fn check_uid(object: &DynamicObject) -> Result<(), ApiFailure> {
+    if uid(object).len() > MAX_UID {
+        return Err(ApiFailure::definite(
+            Class::Other,
+            format!("the UID of an object must have at most {MAX_UID} bytes"),
+        ));
+    }
+    Ok(())
 }
 
 /// Returns whether server-side apply conflicts only with earlier changes by runs. The server distinguishes those of `patch` and `scale`
@@ -238,7 +252,28 @@ pub fn is_path_segment(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use std::{convert::Infallible, sync::Arc};
+
+    use k8s_openapi::api::core::v1::ConfigMap;
+    use kube::{api::ApiResource, client::Body};
+    use serde_json::json;
+
+    use super::{super::client::ImpersonatingClients, *};
+
+    #[tokio::test]
+    async fn object_with_long_uid_is_rejected() {
+        let respond = async |_: Request<Body>| {
+            let object = json!({"metadata": {"uid": "a".repeat(MAX_UID + 1)}}).to_string();
+            Ok::<_, Infallible>(http::Response::new(Body::from(object.into_bytes())))
+        };
+        let client = Client::new(tower::service_fn(respond), "n");
+        let watches = Watches::new(ImpersonatingClients::new(client.clone()), Arc::new(|_| {}), Arc::new(|_, _| {}));
+        let resource = ApiResource::erase::<ConfigMap>(&());
+        let kind = Kind { resource, namespaced: true, watchable: true, scalable: false };
+        let target = ObjectClient { kind, namespace: "n".into(), name: "a".into(), client, watches };
+        assert!(target.get().await.unwrap_err().message.contains("UID"));
+        assert!(target.create(&json!({}), WriteMode::Normal).await.unwrap_err().message.contains("UID"));
+    }
 
     #[test]
     fn object_name_is_one_path_segment() {

@@ -1,7 +1,7 @@
 //! Cache of the pods that runs have created.
 
 use std::{
-    collections::HashMap,
+    collections::BTreeMap,
     sync::{Arc, Mutex, OnceLock, PoisonError, Weak},
     time::{Duration, Instant},
 };
@@ -59,7 +59,7 @@ struct PodIndex {
     /// Watched namespace of another cluster. `None` for the operator's cluster.
     remote_namespace: Option<String>,
     /// Pods by their run and their UID.
-    runs: HashMap<RunKey, HashMap<String, CachedPod>>,
+    runs: BTreeMap<RunKey, BTreeMap<String, CachedPod>>,
     /// Time at which deleted pods are removed next.
     next_expiry: Option<Instant>,
     /// Whether the API server is unreachable. A task waits until it is ready again.
@@ -249,7 +249,7 @@ impl PodIndex {
     /// Returns the existing and the deleted pods of a run.
     fn pods_of_run(&self, namespace: &str, run_uid: &str) -> impl Iterator<Item = &Arc<PodSummary>> {
         let pods = self.runs.get(&(namespace.to_owned(), run_uid.to_owned()));
-        pods.into_iter().flat_map(HashMap::values).map(|pod| &pod.summary)
+        pods.into_iter().flat_map(BTreeMap::values).map(|pod| &pod.summary)
     }
 
     /// Updates the index with an event. Returns the runs whose pods have changed.
@@ -257,7 +257,7 @@ impl PodIndex {
         self.remove_expired(now);
         match event {
             Event::Init => {
-                self.runs.values_mut().flat_map(HashMap::values_mut).for_each(|pod| pod.is_listed = false);
+                self.runs.values_mut().flat_map(BTreeMap::values_mut).for_each(|pod| pod.is_listed = false);
                 Vec::new()
             }
             Event::InitApply(pod) | Event::Apply(pod) => {
@@ -269,7 +269,7 @@ impl PodIndex {
                 let missing: Vec<PodSummary> = self
                     .runs
                     .values()
-                    .flat_map(HashMap::values)
+                    .flat_map(BTreeMap::values)
                     .filter(|pod| !pod.summary.is_deleted && !pod.is_listed)
                     .map(|pod| PodSummary::clone(&pod.summary))
                     .collect();

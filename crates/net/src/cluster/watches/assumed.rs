@@ -4,7 +4,7 @@
 //! similar assume cache.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, HashSet},
     sync::Arc,
 };
 
@@ -56,7 +56,7 @@ enum ExpectedEvent {
 /// Objects whose latest state has not been reported by the watch, by name.
 #[derive(Default)]
 pub(super) struct Assumptions {
-    entries: HashMap<String, Entry>,
+    entries: BTreeMap<String, Entry>,
     /// Highest resourceVersion that the watch has reported. Events are ordered, so the watch has also reported all earlier versions.
     last_reported: u64,
     list_started_at: Option<Instant>,
@@ -187,7 +187,7 @@ impl Assumptions {
     }
 
     /// Handles the end of a list. Returns the names of the objects whose assumed state the list has replaced.
-    pub(super) fn finish_list(&mut self, objects: &HashMap<String, CachedObject>) -> HashSet<String> {
+    pub(super) fn finish_list(&mut self, objects: &BTreeMap<String, CachedObject>) -> HashSet<String> {
         let newest = objects.values().filter_map(|object| parse_version(object.version()?)).max();
         // The new version can be lower than the old one, after etcd was restored from a backup.
         self.last_reported = newest.unwrap_or(0);

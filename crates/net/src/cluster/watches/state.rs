@@ -1,7 +1,7 @@
 //! State of a shared watch and its leases.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
 };
 
@@ -52,11 +52,12 @@ pub(super) struct WatchState {
     confirmation: Confirmation,
     /// Whether the server has confirmed the current failure.
     confirmed: bool,
-    objects: HashMap<String, CachedObject>,
+    /// Objects by name. A hash map would keep the memory of deleted objects, which no longer count towards the share of the namespace.
+    objects: BTreeMap<String, CachedObject>,
     /// Objects whose latest state has not been reported by the watch.
     assumed: Assumptions,
     /// List that is being read. `None` between lists.
-    listing: Option<HashMap<String, CachedObject>>,
+    listing: Option<BTreeMap<String, CachedObject>>,
     /// Memory of the objects, or of the list that is being read, in bytes.
     bytes: usize,
     /// Memory of the objects that the list will replace, in bytes.
@@ -90,7 +91,7 @@ impl WatchState {
                 // Objects that would not fit are dropped before they are parsed.
                 self.count_bytes(CachedObject::parsed_bytes);
                 self.check_size();
-                let listed = self.listing.iter_mut().flat_map(HashMap::values_mut);
+                let listed = self.listing.iter_mut().flat_map(BTreeMap::values_mut);
                 self.objects.values_mut().chain(listed).for_each(CachedObject::parse);
                 self.count_bytes(CachedObject::bytes);
             }
@@ -251,7 +252,7 @@ impl WatchState {
         }
         match event {
             Event::Init => {
-                (self.listing, self.dropped_at) = (Some(HashMap::new()), None);
+                (self.listing, self.dropped_at) = (Some(BTreeMap::new()), None);
                 self.count_bytes(CachedObject::bytes);
                 self.assumed.start_list(!self.synced);
                 Vec::new()
@@ -307,7 +308,7 @@ impl WatchState {
         let Err(error) = self.memory.resize(bytes) else { return Vec::new() };
         (self.dropped_at, self.synced) = (Some(Instant::now()), false);
         self.assumed.added.notify_one();
-        self.objects = HashMap::new();
+        self.objects = BTreeMap::new();
         self.assumed.clear();
         self.listing = None;
         (self.bytes, self.replaced_bytes) = (0, 0);
@@ -332,7 +333,7 @@ impl WatchState {
     }
 }
 
-fn version_of<'a>(objects: &'a HashMap<String, CachedObject>, name: &str) -> Option<&'a str> {
+fn version_of<'a>(objects: &'a BTreeMap<String, CachedObject>, name: &str) -> Option<&'a str> {
     objects.get(name)?.version()
 }
 
@@ -380,6 +381,18 @@ mod tests {
             state.handle_event(Ok(event), &types);
         }
         assert!(matches!(state.lookup("a"), Lookup::Present(_)));
+    }
+
+    #[test]
+    fn deleted_objects_release_their_memory() {
+        let (types, mut state) = (types(), synced(&[]));
+        let objects = || (0..10_000).map(|number| object(&format!("o{number}"), "1"));
+        let allocated = allocation_counter::measure(|| {
+            for event in objects().map(Event::Apply).chain(objects().map(Event::Delete)) {
+                state.handle_event(Ok(event), &types);
+            }
+        });
+        assert!(allocated.bytes_current < 10_000, "{allocated:?}");
     }
 
     /// A hostile server never reports the objects that it returns.
