@@ -288,7 +288,7 @@ impl InjectionCache {
 
 /// The caches also contain the claims of injections that the watch has not reported yet.
 impl Caches<InjectionCache> {
-    /// Returns the claims of all injections except `uid`. `stored` contains the injections of the watch cache.
+    /// Returns the claims of all injections except `uid`, in their short form. `stored` contains the injections of the watch cache.
     pub(super) fn holders<'a>(
         &self,
         uid: &str,
@@ -296,7 +296,7 @@ impl Caches<InjectionCache> {
     ) -> Vec<ActiveInjection> {
         let mut holders = stored_holders(uid, stored);
         holders.extend(cached_holders(&self.0.lock(), uid));
-        holders
+        holders.into_iter().map(ActiveInjection::shorten).collect()
     }
 
     /// Claims the targets of a journal before it is stored. Returns the reason to wait if another injection affects the

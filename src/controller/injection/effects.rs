@@ -299,14 +299,16 @@ impl InjectionReconciler<'_> {
             Err(message) => return TargetSearch::NotYet { reason: reason::CLUSTER_UNREACHABLE.into(), message },
         };
         let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);
-        let stored = self.ctx.store.state();
-        let before = self.ctx.caches.holders(&identity.uid, without_specs(&stored));
-        let found = faults::find_targets(&context).await;
-        if let (TargetSearch::NoMatch { .. }, Some(target)) =
-            (&found, plan.as_ref().ok().and_then(|it| it.target.as_ref()))
-            && let Some(message) =
+        // A server can delay the search, so it must not keep the cached injections.
+        let (before, restoring) = {
+            let stored = self.ctx.store.state();
+            let restoring = plan.as_ref().ok().and_then(|plan| plan.target.as_ref()).and_then(|target| {
                 find_restoring_injection(target, &cluster.identity, without_specs(&stored), &identity.namespace)
-        {
+            });
+            (self.ctx.caches.holders(&identity.uid, without_specs(&stored)), restoring)
+        };
+        let found = faults::find_targets(&context).await;
+        if let (TargetSearch::NoMatch { .. }, Some(message)) = (&found, restoring) {
             return TargetSearch::NotYet { reason: reason::CONFLICT.into(), message };
         }
         let TargetSearch::Targets { journal, .. } = &found else { return found };

@@ -9,6 +9,9 @@ use soak_api::{
     status::is_same_cluster,
 };
 
+/// Maximum memory of the claims of an injection after [`ActiveInjection::shorten`], in bytes.
+const MAX_SHORT_CLAIMS: usize = 16 << 10;
+
 /// Field that an active injection claims.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Claim {
@@ -82,6 +85,17 @@ impl ActiveInjection {
     pub fn from_injection(injection: &FailureInjection) -> Option<Self> {
         let status = injection.status.as_ref().filter(|status| status.phase.is_active())?;
         Some(Self { claims: claims(&status.journal), ..Self::without_claims(injection) })
+    }
+
+    /// Replaces many or long claims by claims of the whole objects, because each search for targets keeps a copy.
+    #[must_use]
+    pub fn shorten(mut self) -> Self {
+        let bytes = |claim: &Claim| size_of::<Claim>() + claim.object.len() + claim.field.len();
+        if self.claims.iter().map(bytes).sum::<usize>() > MAX_SHORT_CLAIMS {
+            let objects: BTreeSet<&String> = self.claims.iter().map(|claim| &claim.object).collect();
+            self.claims = objects.into_iter().map(|it| Claim { object: it.clone(), field: String::new() }).collect();
+        }
+        self
     }
 
     fn without_claims(injection: &FailureInjection) -> Self {
@@ -163,6 +177,17 @@ mod tests {
 
     use super::{super::InjectionPlan, *};
     use soak_api::failureinjection::FaultObject;
+
+    #[test]
+    fn many_claims_are_shortened_to_whole_object() {
+        let claim = |field: String| Claim { object: "uid".into(), field };
+        let shorten = |count: usize| {
+            let claims = (0..count).map(|number| claim(format!("/data/{number}"))).collect();
+            ActiveInjection { namespace: "n".into(), name: "i".into(), claims }.shorten().claims
+        };
+        assert_eq!(shorten(1), [claim("/data/0".into())]);
+        assert_eq!(shorten(500), [claim(String::new())]);
+    }
 
     #[test]
     fn faults_overlap_if_second_affects_same_target_during_recovery() {

@@ -98,10 +98,13 @@ pub fn patched_fields(
     if touched.len() > MAX_PATCHED_FIELDS {
         return Err(format!("a patch fault can set at most {MAX_PATCHED_FIELDS} fields, but sets {}", touched.len()));
     }
-    if touched.iter().any(|path| segments(path).count() > MAX_SEGMENTS) {
-        return Err(format!("the paths of a patch fault must have at most {MAX_SEGMENTS} segments"));
-    }
+    let check_depth = |path: &String| match segments(path).count() {
+        ..=MAX_SEGMENTS => Ok(()),
+        _ => Err(format!("the paths of a patch fault must have at most {MAX_SEGMENTS} segments")),
+    };
+    touched.iter().try_for_each(check_depth)?;
     let fields = journal_fields(before, &without_placeholder_ports(patch, before, after), &touched);
+    fields.iter().try_for_each(|field| check_depth(&field.path))?;
     if fields.len() > MAX_JOURNAL_FIELDS {
         return Err(format!(
             "a patch fault can affect at most {MAX_JOURNAL_FIELDS} fields, but affects {}",
@@ -785,9 +788,9 @@ fn has_unique_keys(items: &[Value], key: &str) -> bool {
 /// change. Returns `None` if a field is absent, because a patch can't test that.
 pub fn guard_operations(changes: &[FieldChange], operations: &[Value], object: &Value) -> Option<Vec<Value>> {
     let test = |path: &str| Some(json!({"op": "test", "path": path, "value": object.pointer(path)?}));
-    let items = changes.iter().flat_map(|change| item_name_pointers(&change.path, object));
+    let items: BTreeSet<_> = changes.iter().flat_map(|change| item_name_pointers(&change.path, object)).collect();
     let fields = operations.iter().map(|operation| (operation["op"] != "add").then(|| operation["path"].as_str())?);
-    items.map(|path| test(&path)).chain(fields.map(|path| test(path?))).collect()
+    items.iter().map(|path| test(path)).chain(fields.map(|path| test(path?))).collect()
 }
 
 /// Returns pointers to the names of all list items on a path.
@@ -820,34 +823,26 @@ fn build_operations<'a>(wanted: impl Iterator<Item = (&'a str, Option<&'a Value>
     operations
 }
 
+/// Adds one operation, which also creates the missing parents of the field. An operation for each parent would repeat a long path.
 fn set_field(path: &str, value: &Value, copy: &mut Value, operations: &mut Vec<Value>) {
     // Another client may have removed the list item with the field, or the whole list.
-    if resolve_path(path, copy).is_none() {
-        return;
-    }
-    let mut parent = String::new();
-    let all: Vec<&str> = segments(path).collect();
-    for segment in &all[..all.len().saturating_sub(1)] {
-        parent = format!("{parent}/{segment}");
-        if resolve_path(&parent, copy).is_none_or(|pointer| copy.pointer(&pointer).is_none()) {
-            put_field(&parent, &json!({}), copy, operations);
-        }
-    }
-    put_field(path, value, copy, operations);
-}
-
-fn put_field(path: &str, value: &Value, copy: &mut Value, operations: &mut Vec<Value>) {
     let Some(pointer) = resolve_path(path, copy) else { return };
-    let exists = copy.pointer(&pointer).is_some();
-    operations.push(json!({"op": if exists { "replace" } else { "add" }, "path": pointer, "value": value}));
-    if exists {
-        if let Some(field) = copy.pointer_mut(&pointer) {
-            *field = value.clone();
+    if let Some(field) = copy.pointer_mut(&pointer) {
+        *field = value.clone();
+        return operations.push(json!({"op": "replace", "path": pointer, "value": value}));
+    }
+    let (mut missing, mut nested) = (pointer.as_str(), value.clone());
+    while let Some((parent, name)) = split_pointer(missing) {
+        match copy.pointer_mut(parent) {
+            None => (missing, nested) = (parent, Value::from_iter([(unescape(name), nested)])),
+            Some(Value::Object(fields)) => {
+                operations.push(json!({"op": "add", "path": missing, "value": nested}));
+                fields.insert(unescape(name), nested);
+                return;
+            }
+            // The API server refuses this operation, so the user learns that the parent is no longer a map.
+            Some(_) => return operations.push(json!({"op": "add", "path": pointer, "value": value})),
         }
-    } else if let Some((parent, name)) = split_pointer(&pointer)
-        && let Some(Value::Object(fields)) = copy.pointer_mut(parent)
-    {
-        fields.insert(unescape(name), value.clone());
     }
 }
 

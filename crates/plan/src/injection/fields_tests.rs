@@ -340,6 +340,22 @@ fn patch_with_too_many_fields_or_too_long_paths_is_rejected() {
     assert!(patched(json!({"a": 1}), long.into()).is_err(), "length of the paths");
 }
 
+/// The API server of a tenant chooses the paths in the journal, and can then remove or replace their parents.
+#[test]
+fn revert_has_one_operation_for_each_field() {
+    let object = |depth: usize, fields: Value| json!({"spec": (0..depth).fold(fields, |inner, _| json!({"a": inner}))});
+    let changes = |depth: usize| {
+        patched_fields(&json!({"spec": 0}), false, &object(depth, json!({"x": 1, "y": 2})), &object(depth, json!({})))
+    };
+    assert!(changes(MAX_SEGMENTS).is_err());
+    let changes = changes(20).unwrap();
+    assert_eq!(revert_operations(&changes, &json!({"spec": 0})).len(), 2);
+    let mut now = json!({});
+    let operations = revert_operations(&changes, &now);
+    apply(&operations, &mut now);
+    assert_eq!((operations.len(), now), (2, object(20, json!({"x": 1, "y": 2}))));
+}
+
 #[test]
 fn removed_item_returns_next_to_its_former_neighbors() {
     let items = |text: &str| text.split(' ').map(Value::from).collect::<Vec<_>>();
