@@ -52,10 +52,9 @@ fn to_subject(series: &Value) -> Subject {
     Subject { name: named.join(","), sample: parse_sample(&series["value"]), value: Value::Object(labels) }
 }
 
-/// Parses a sample of the form `[seconds, "value"]`. Ignores NaN. Infinite values become finite, so that JSON can hold them.
+/// Parses a sample of the form `[seconds, "value"]`.
 fn parse_sample(value: &Value) -> Option<f64> {
-    const LARGEST: f64 = 1e30;
-    value[1].as_str()?.parse::<f64>().ok().filter(|value| !value.is_nan()).map(|value| value.clamp(-LARGEST, LARGEST))
+    soak_plan::monitor::to_sample(value[1].as_str()?.parse().ok()?)
 }
 
 #[cfg(test)]

@@ -77,7 +77,9 @@ impl CheckSamples {
             pods.for_each(|series| merge(&mut self.values, series));
         } else {
             merge(&mut self.values, &observation.series);
-            let new = observation.sketches.iter().filter(|(at, _)| from < *at && *at <= until);
+            let is_extreme = [Statistic::Min, Statistic::Max].contains(&check.statistic);
+            let extra = observation.extra_sketches.iter().filter(|_| is_extreme);
+            let new = observation.sketches.iter().chain(extra).filter(|(at, _)| from < *at && *at <= until);
             new.for_each(|(_, sketch)| self.values.sketch.merge(sketch));
         }
     }

@@ -15,6 +15,8 @@ use super::{
     variables::{OwnedReference, closest_match},
 };
 
+const DASH_HINT: &str = "; a name with a `-` needs brackets and quotes, as in steps[\"load-test\"]";
+
 /// Result of a check.
 pub(super) struct CheckResult {
     pub(super) result_type: Type,
@@ -131,7 +133,8 @@ impl Checker<'_> {
         }
         let operand = self.infer(&select.operand, depth)?;
         if !operand.may_be_one_of(&[Type::Map, Type::Optional]) {
-            return Err(self.type_error(expr, format!("{operand} has no field `{}`", select.field)));
+            let hint = if self.is_after_dash(&select.operand) { DASH_HINT } else { "" };
+            return Err(self.type_error(expr, format!("{operand} has no field `{}`{hint}", select.field)));
         }
         Ok(if select.test { Type::Bool } else { Type::Dyn })
     }
@@ -330,15 +333,16 @@ impl Checker<'_> {
         ExprError::Type { expression: self.quoted(), location: self.location(expr), problem }
     }
 
+    /// Returns whether an expression follows a word and a dash. CEL parses `steps.load-test` as a subtraction, but users mean a name.
+    fn is_after_dash(&self, expr: &IdedExpr) -> bool {
+        let word = self.text_before(expr).and_then(|text| text.strip_suffix('-'));
+        word.is_some_and(|text| text.ends_with(char::is_alphanumeric))
+    }
+
     fn unknown_variable(&self, expr: &IdedExpr, name: &str) -> ExprError {
         let locals = self.locals.iter().map(|(name, _)| name.as_str()).filter(|name| !name.starts_with(['@', '#']));
-        // CEL parses `steps.load-test` as a subtraction, but users mean a name.
-        let after_dash = self
-            .text_before(expr)
-            .and_then(|text| text.strip_suffix('-'))
-            .is_some_and(|text| text.ends_with(|c: char| c.is_alphanumeric()));
-        let hint = if after_dash {
-            "; a name with a `-` needs brackets and quotes, as in steps[\"load-test\"]".to_owned()
+        let hint = if self.is_after_dash(expr) {
+            DASH_HINT.to_owned()
         } else {
             closest_match(name, self.variables.iter().chain(locals.clone()))
                 .map(|suggestion| format!("; did you mean {suggestion}?"))
@@ -361,6 +365,8 @@ impl Checker<'_> {
             } else {
                 format!("call it as x.{other}(), not as {other}(x)")
             }
+        } else if functions::function_names(method).any(|known| known == name) {
+            "it takes another number of arguments".to_owned()
         } else {
             let suggestion =
                 closest_match(name, functions::function_names(method).chain(functions::function_names(!method)))

@@ -33,7 +33,7 @@ mod tests;
 
 use std::sync::Arc;
 
-use cel::common::types::CelBool;
+use cel::common::types::{CelBool, CelDouble};
 
 use output::{JsonError, to_json};
 use program::Program;
@@ -85,8 +85,14 @@ impl Expression {
     /// Durations become strings in seconds (`90s`, `1.5s`), timestamps strings in RFC 3339 format, quantities strings with plain numbers,
     /// and types their names. An empty optional becomes null. Keys of maps become strings.
     pub fn evaluate(&self, scope: &Scope) -> Result<serde_json::Value, ExprError> {
+        self.evaluate_within(scope, f64::INFINITY)
+    }
+
+    /// Like [`Expression::evaluate`], but limits the magnitude of a double, so that JSON can hold infinity.
+    pub(crate) fn evaluate_within(&self, scope: &Scope, limit: f64) -> Result<serde_json::Value, ExprError> {
         self.0.evaluate(scope, |value| {
-            to_json(value).map_err(|error| match error {
+            let limited = value.downcast_ref::<CelDouble>().map(|it| CelDouble::from(it.inner().clamp(-limit, limit)));
+            to_json(limited.as_ref().map_or(value, |it| it)).map_err(|error| match error {
                 JsonError::TooLarge => ExprError::TooLarge { expression: self.quoted() },
                 JsonError::TooDeep => ExprError::DeepValue { name: self.quoted().to_string(), depth: MAX_VALUE_DEPTH },
                 JsonError::Unsupported(problem) => {

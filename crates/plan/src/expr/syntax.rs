@@ -66,9 +66,11 @@ pub(super) fn parse(source: &str) -> Result<(IdedExpr, SourceInfo), ExprError> {
 /// Rejects tokens that would make the generated parser slow.
 fn check_tokens(source: &str) -> Result<(), ExprError> {
     let mut lexer = Lexer::new(source);
-    let mut is_after_number = false;
+    let mut previous = [TokenKind::TokEnd; 3];
     for token in iter::repeat_with(|| lexer.lex()) {
         let text = source.get(token.start..token.end).unwrap_or_default();
+        // After a name, as in `steps.load-2.outputs`, a minus is not a sign.
+        let is_after_signed_number = matches!(previous, [first, TokenKind::TokMinus, TokenKind::TokInt | TokenKind::TokFloat] if first != TokenKind::TokIdent);
         let problem = match token.kind {
             TokenKind::TokEnd | TokenKind::TokError => break,
             // The generated parser would read the rest of an invalid string or comment as code.
@@ -77,12 +79,12 @@ fn check_tokens(source: &str) -> Result<(), ExprError> {
                 "a string has a line break, an invalid prefix or an invalid escape sequence"
             }
             // In `-1[...]`, the sign can belong to the number or to the whole term, so the parser would first read the whole term.
-            TokenKind::TokDot | TokenKind::TokLeftBracket if is_after_number => {
+            TokenKind::TokDot | TokenKind::TokLeftBracket if is_after_signed_number => {
                 "a number has no fields, methods or items"
             }
             TokenKind::TokWhitespace | TokenKind::TokComment => continue,
             kind => {
-                is_after_number = matches!(kind, TokenKind::TokInt | TokenKind::TokFloat);
+                previous = [previous[1], previous[2], kind];
                 continue;
             }
         };
@@ -105,12 +107,17 @@ fn explain_first_error(source: &str, errors: &ParseErrors) -> ExprError {
     let line_start: usize = source.split_inclusive('\n').take(line).map(str::len).sum();
     let (before, rest) = source.split_at(source.floor_char_boundary(line_start + column));
     let message = first.msg.trim_start_matches("Syntax error: ");
-    let problem = match rest.chars().next() {
+    let problem = match rest.trim_end().chars().next() {
         None => "the expression is incomplete",
-        Some('=') if !rest.starts_with("==") => "to compare, write `==`",
+        Some('=') if !rest.starts_with("==") && !rest.starts_with("=>") && !before.ends_with('=') => {
+            "to compare, write `==`"
+        }
         Some('$') => "write expressions without `${...}` here",
         Some(_) if message.starts_with("unexpected single") => "write `&&` for and, `||` for or",
         Some(_) if message.starts_with("unterminated string") => "a string is not closed",
+        Some(_) if message.starts_with("unable to unescape") => {
+            r"a string has an invalid escape sequence; write `\\`, or a raw string such as r'\d+'"
+        }
         // The rest is a list of tokens.
         Some(_) => message.split(" expecting ").next().unwrap_or(message),
     };

@@ -10,6 +10,8 @@ use crate::expr::{Expression, Scope};
 use soak_analysis::{Series, Sketch};
 use soak_api::{monitor::AlertPolicy, status::PodUsage, text};
 
+/// Maximum magnitude of a sample.
+const MAX_SAMPLE: f64 = 1e30;
 /// Maximum number of subjects (objects, pods or time series) per monitor.
 pub const MAX_SUBJECTS: usize = 200;
 /// Maximum number of buckets between two records.
@@ -147,12 +149,12 @@ fn shorten_name(name: String) -> String {
 
 /// Returns the sample of a subject, or `None` if the subject has no such value. Sets `missing` if the expression reads a missing field.
 fn evaluate_value(expression: &Expression, scope: &Scope, missing: &mut Option<String>) -> Result<Option<f64>, String> {
-    match expression.evaluate(scope) {
+    match expression.evaluate_within(scope, MAX_SAMPLE) {
         Ok(Value::Bool(is_true)) => Ok(Some(f64::from(u8::from(is_true)))),
         Ok(Value::Null) => Ok(None),
         // Quantities are strings.
         Ok(value) => match value.as_f64().or_else(|| value.as_str()?.parse().ok()) {
-            Some(number) => Ok(Some(number)),
+            Some(number) => Ok(to_sample(number)),
             None => Err(format!("value: expected a number, got {}", text::cut(&value.to_string(), 64))),
         },
         Err(error) if error.is_missing() => {
@@ -161,6 +163,11 @@ fn evaluate_value(expression: &Expression, scope: &Scope, missing: &mut Option<S
         }
         Err(error) => Err(format!("value: {error}")),
     }
+}
+
+/// Returns the sample for a number. NaN is no sample. Infinite values become finite, so that JSON can hold them.
+pub fn to_sample(number: f64) -> Option<f64> {
+    (!number.is_nan()).then(|| number.clamp(-MAX_SAMPLE, MAX_SAMPLE))
 }
 
 /// Condition that is true.
@@ -194,6 +201,8 @@ pub struct MonitorObservation {
     pub sampled_failures: Series,
     /// Distributions of the samples, each with the time of its latest sample. Empty unless a check reads the monitor.
     pub sketches: Vec<(i64, Sketch)>,
+    /// Like `sketches`, but for the extra samples of new conditions. They would distort all statistics except the minimum and the maximum.
+    pub extra_sketches: Vec<(i64, Sketch)>,
     /// Time between two samples.
     pub interval_milliseconds: u64,
     is_checked: bool,
@@ -218,6 +227,7 @@ impl MonitorObservation {
             failures: evaluations.clone(),
             sampled_failures: evaluations,
             sketches: Vec::new(),
+            extra_sketches: Vec::new(),
             interval_milliseconds: width,
             is_checked: plan.is_checked,
             series: Series::new(MAX_BUCKETS, width),
@@ -234,6 +244,7 @@ impl MonitorObservation {
         self.failures.discard_before(millis);
         self.sampled_failures.discard_before(millis);
         self.sketches.retain(|(at, _)| *at > millis);
+        self.extra_sketches.retain(|(at, _)| *at > millis);
     }
 
     fn has_new_condition(&self, subject: &str, matched_rules: &[(usize, String)]) -> bool {
@@ -242,23 +253,14 @@ impl MonitorObservation {
             && matched_rules.iter().any(|(rule, _)| !self.active_conditions.contains_key(&(*rule, subject.to_owned())))
     }
 
-    /// Adds an evaluation to the data for checks.
-    fn record_for_checks(&mut self, millis: i64, subjects: &[SubjectEvaluation]) {
+    /// Adds an evaluation to the failure rates.
+    fn record_failure(&mut self, millis: i64, subjects: &[SubjectEvaluation]) {
         let has_failed = subjects.iter().any(|subject| !subject.matched_rules.is_empty());
         if has_failed || subjects.iter().all(|subject| subject.error.is_none()) {
             self.failures.record(millis, has_failed.into());
             if subjects.iter().any(|subject| subject.sample.is_some() || subject.usage.is_some()) {
                 self.sampled_failures.record(millis, has_failed.into());
             }
-        }
-        let mut sketch = Sketch::default();
-        for sample in subjects.iter().filter_map(|subject| subject.sample) {
-            sketch.record(sample);
-        }
-        self.sketches.push((millis, sketch));
-        if self.sketches.len() > MAX_SKETCHES {
-            let (_, oldest) = self.sketches.remove(0);
-            self.sketches[0].1.merge(&oldest);
         }
     }
 
@@ -298,7 +300,11 @@ impl MonitorObservation {
         // An evaluation that finds a new condition replaces the next regular one. Otherwise, checks would count the condition twice.
         let is_new_condition = subjects.iter().any(|it| self.has_new_condition(&it.name, &it.matched_rules));
         if self.is_checked && (is_new_condition || sampled && !self.is_recorded) {
-            self.record_for_checks(now.timestamp_millis(), &subjects);
+            self.record_failure(now.timestamp_millis(), &subjects);
+        }
+        if self.is_checked && (is_new_condition || sampled) {
+            let sketches = if sampled { &mut self.sketches } else { &mut self.extra_sketches };
+            add_sketch(sketches, now.timestamp_millis(), &subjects);
         }
         self.is_recorded = !sampled && (self.is_recorded || is_new_condition);
         let error = subjects.iter().find_map(|subject| subject.error.as_deref());
@@ -339,6 +345,19 @@ impl MonitorObservation {
     }
 }
 
+/// Adds the distribution of the samples of one evaluation.
+fn add_sketch(sketches: &mut Vec<(i64, Sketch)>, millis: i64, subjects: &[SubjectEvaluation]) {
+    let mut sketch = Sketch::default();
+    for sample in subjects.iter().filter_map(|subject| subject.sample) {
+        sketch.record(sample);
+    }
+    sketches.push((millis, sketch));
+    if sketches.len() > MAX_SKETCHES {
+        let (_, oldest) = sketches.remove(0);
+        sketches[0].1.merge(&oldest);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -370,6 +389,16 @@ mod tests {
     }
 
     #[test]
+    fn infinite_value_is_large_sample() {
+        for value in ["1.0 / 0.0", "'+Inf'"] {
+            let monitor = json!({"name": "m", "http": {"url": "http://x"}, "value": value});
+            let plan = super::super::parse(&[serde_json::from_value(monitor).unwrap()]).unwrap().remove(0);
+            let subject = Subject { name: String::new(), sample: None, value: json!({"status": 200}) };
+            assert_eq!(evaluate(&plan, &Scope::new(), vec![subject]).unwrap()[0].sample, Some(MAX_SAMPLE));
+        }
+    }
+
+    #[test]
     fn new_condition_counts_once_in_failure_rate() {
         let alerts = json!([{"name": "Bad", "when": "object.bad"}]);
         let monitor = json!({"name": "m", "resource": {"apiVersion": "v1", "kind": "ConfigMap"}, "alerts": alerts});
@@ -389,6 +418,7 @@ mod tests {
         }
         let total = observation.failures.total().unwrap();
         assert!(total.count == 10 && (total.mean - 0.1).abs() < 1e-9, "{total:?}");
+        assert_eq!((observation.sketches.len(), observation.extra_sketches.len()), (10, 1));
     }
 
     #[test]

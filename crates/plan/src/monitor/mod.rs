@@ -5,7 +5,7 @@ mod plan;
 mod usage;
 
 pub use evaluate::{
-    ActiveCondition, MAX_SUBJECTS, MonitorError, MonitorObservation, Subject, SubjectEvaluation, evaluate,
+    ActiveCondition, MAX_SUBJECTS, MonitorError, MonitorObservation, Subject, SubjectEvaluation, evaluate, to_sample,
 };
 pub use plan::{MonitorPlan, RulePlan, Source, parse};
 pub(crate) use usage::RESOURCES;
