@@ -271,7 +271,7 @@ spec:
                       nullable: true
                       properties:
                         failureCondition:
-                          description: CEL condition on `object` under which the injection fails.
+                          description: CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
@@ -983,7 +983,7 @@ spec:
                 nullable: true
                 properties:
                   failureCondition:
-                    description: CEL condition on `object` under which the injection fails.
+                    description: CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends.
                     maxLength: 4096
                     minLength: 1
                     nullable: true

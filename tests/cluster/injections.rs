@@ -222,7 +222,7 @@ async fn restarted_operator_checks_fault_and_effect_after_deadline() {
 }
 
 #[tokio::test]
-async fn created_object_that_client_replaces_is_left_behind() {
+async fn created_object_is_deleted_after_client_has_removed_its_labels() {
     let namespace = create_namespace().await;
     let _operator = start_operator(&namespace);
     let manifest =
@@ -235,7 +235,37 @@ async fn created_object_that_client_replaces_is_left_behind() {
         .unwrap();
     let abort = Patch::Merge(json!({"spec": {"abort": true}}));
     injections(&namespace).patch("create", &PatchParams::default(), &abort).await.unwrap();
-    assert_eq!(wait_until(&namespace, "create", InjectionPhase::Failed).await.status.unwrap().reason, "LeftBehind");
+    wait_until(&namespace, "create", InjectionPhase::Recovered).await;
+    assert_eq!(maps(&namespace).get_opt("fault").await.unwrap(), None);
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn deleted_object_returns_after_other_fault_has_used_its_name() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    create_map(&namespace, "settings").await;
+    let target = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "settings"});
+    let delete = json!({"target": target, "delete": {"restore": true}, "duration": "1h"});
+    inject(&namespace, "delete", delete.clone()).await;
+    wait_until(&namespace, "delete", InjectionPhase::Injected).await;
+    let manifest =
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}, "data": {"mode": "bad"}});
+    let resource = json!({"manifest": manifest, "failureCondition": "object.data.mode == 'paused'"});
+    inject(&namespace, "create", json!({"resource": resource, "duration": "1h"})).await;
+    wait_until(&namespace, "create", InjectionPhase::Injected).await;
+    inject(&namespace, "again", delete).await;
+    assert_eq!(wait_until(&namespace, "again", InjectionPhase::Failed).await.status.unwrap().reason, "Conflict");
+
+    let abort = Patch::Merge(json!({"spec": {"abort": true}}));
+    injections(&namespace).patch("delete", &PatchParams::default(), &abort).await.unwrap();
+    wait_until(&namespace, "delete", InjectionPhase::Reverting).await;
+    let pause = Patch::Merge(json!({"data": {"mode": "paused"}}));
+    maps(&namespace).patch("settings", &PatchParams::default(), &pause).await.unwrap();
+    let created = wait_until(&namespace, "create", InjectionPhase::Failed).await;
+    assert_eq!(created.status.unwrap().reason, "ConditionFailed");
+    wait_until(&namespace, "delete", InjectionPhase::Recovered).await;
+    assert_eq!(mode(&namespace, "settings").await.as_deref(), Some("good"));
     namespace.delete().await;
 }
 

@@ -44,6 +44,13 @@ pub(super) async fn entries(
     let mut entries = Vec::new();
     for object in targets {
         let target = object_client(ctx, object).await?;
+        if restore && super::resource::is_created_by_injection(object) {
+            let message = format!(
+                "{} belongs to the fault of another injection, so it must not be restored",
+                target.display_name()
+            );
+            return Err(InjectionError::permanent(reason::CONFLICT, message));
+        }
         let verbs: &[&str] = if restore { &["delete", "create"] } else { &["delete"] };
         let permissions: Vec<Permission> = verbs.iter().map(|verb| permission(&target, verb)).collect();
         if let Some(missing) = missing_permissions(&target.client, &permissions).await?.first() {

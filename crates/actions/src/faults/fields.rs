@@ -21,8 +21,8 @@ use soak_plan::{
     injection::{
         EntryObservation,
         fields::{
-            FieldState, field_state, guard_operations, has_changed_alternative, inject_operations, is_adopted,
-            is_left_behind, is_overwritten, is_removed, patched_fields, revert_operations,
+            FieldState, field_state, find_ended_field, guard_operations, has_changed_alternative, inject_operations,
+            is_adopted, is_left_behind, is_overwritten, is_removed, patched_fields, revert_operations,
         },
     },
 };
@@ -191,27 +191,20 @@ fn find_left_behind<'a>(fields: &'a [FieldChange], unreverted: &Value, object: &
     run_blocking(|| fields.iter().find(|field| is_left_behind(field, unreverted, object)))
 }
 
-/// Returns how the fault ended, or `None` while the object contains any part of it.
+/// Returns how the fault ended, or `None` while each field that it has changed contains a part of it.
 pub(super) async fn check(
     ctx: &FaultContext<'_>,
     entry: &JournalEntry,
     fields: &[FieldChange],
 ) -> Option<EntryObservation> {
-    match look_up_target(ctx, entry).await.ok()? {
-        TargetLookup::Missing(message) => Some(EntryObservation::Ended { by_client: false, message }),
-        TargetLookup::Object(_, object)
-            if revert_operations(fields, &object).is_empty()
-                && find_left_behind(fields, &object, &object).is_none() =>
-        {
-            let title = entry.target.title();
-            let message = match fields.iter().find(|field| is_overwritten(field, &object)) {
-                Some(field) => format!("another client changed {} of {title}", field.path),
-                None => format!("another client reverted the fault on {title}"),
-            };
-            Some(EntryObservation::Ended { by_client: true, message })
-        }
-        TargetLookup::Object(..) => None,
-    }
+    let object = match look_up_target(ctx, entry).await.ok()? {
+        TargetLookup::Missing(message) => return Some(EntryObservation::Ended { by_client: false, message }),
+        TargetLookup::Object(_, object) => object,
+    };
+    let field = run_blocking(|| find_ended_field(fields, &object))?;
+    let verb = if is_overwritten(field, &object) { "changed" } else { "reverted" };
+    let message = format!("another client {verb} {} of {}", field.path, entry.target.title());
+    Some(EntryObservation::Ended { by_client: true, message })
 }
 
 pub(super) async fn revert(

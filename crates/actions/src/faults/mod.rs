@@ -317,7 +317,7 @@ fn not_started(message: impl Into<String>) -> EntryObservation {
 
 /// Returns the observation that the fault is active now.
 pub(crate) fn injected(message: impl Into<String>) -> EntryObservation {
-    EntryObservation::Injected { at: clock::now(), message: message.into() }
+    EntryObservation::Injected { at: clock::now(), created_uid: None, message: message.into() }
 }
 
 /// Returns the observation for a failed request to inject: it is either final or retried.

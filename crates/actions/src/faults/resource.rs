@@ -1,6 +1,6 @@
 //! `resource`: creates an object, such as a NetworkPolicy, a pod, or a custom resource of a chaos tool.
 
-use kube::{Resource, api::DynamicObject};
+use kube::{Resource, ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
 use super::{
@@ -86,11 +86,15 @@ pub(super) fn is_owned(ctx: &FaultContext<'_>, object: &DynamicObject) -> bool {
     object.meta().labels.as_ref().and_then(|labels| labels.get(label::INJECTION_UID)) == Some(&ctx.injection.uid)
 }
 
-/// Returns whether another client has removed the labels of the fault's object, as `kubectl replace` does, but has kept some of its fields.
-fn has_lost_labels(object: &DynamicObject) -> bool {
-    let mut managers = object.meta().managed_fields.iter().flatten();
-    object.meta().labels.as_ref().is_none_or(|labels| !labels.contains_key(label::MANAGED_BY))
-        && managers.any(|entry| entry.manager.as_deref() == Some(soak_api::names::RUN_FIELD_MANAGER))
+/// Returns whether an object is that of the fault. Another client can remove its labels, for example with `kubectl replace`.
+fn is_fault_object(ctx: &FaultContext<'_>, fault_object: &FaultObject, object: &DynamicObject) -> bool {
+    let known_uid = &fault_object.object.uid;
+    is_owned(ctx, object) || !known_uid.is_empty() && uid(object) == known_uid
+}
+
+/// Returns whether any injection has created the object.
+pub(super) fn is_created_by_injection(object: &DynamicObject) -> bool {
+    object.labels().contains_key(label::INJECTION_UID)
 }
 
 pub(super) async fn inject(ctx: &FaultContext<'_>, fault_object: &FaultObject) -> EntryObservation {
@@ -116,21 +120,33 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
         },
         Err(failure) => return read_failure(failure),
     };
-    let (success_condition, failure_condition) =
-        ctx.plan.map_or((None, None), |plan| (plan.success_condition.as_ref(), plan.failure_condition.as_ref()));
-    let scope = Scope::new().with("object", serde_json::to_value(&object).unwrap_or_default());
-    let is_met = |condition: &Condition| condition.evaluate(&scope).unwrap_or(false);
-    if let Some(failure_condition) = failure_condition.filter(|failure_condition| is_met(failure_condition)) {
-        let message = format!("`{}` is true for {}", failure_condition.source(), target.display_name());
-        return EntryObservation::Failed { reason: reason::CONDITION_FAILED.into(), message };
+    let title = target.display_name();
+    if let Some(failed) = check_failure_condition(ctx, &title, &object) {
+        return failed;
     }
-    match success_condition {
-        Some(success_condition) if !is_met(success_condition) => EntryObservation::Retrying {
-            message: format!("`{}` is not true yet for {}", success_condition.source(), target.display_name()),
-        },
+    let mut observation = match ctx.plan.and_then(|plan| plan.success_condition.as_ref()) {
+        Some(condition) if !is_met(condition, &object) => {
+            EntryObservation::Retrying { message: format!("`{}` is not true yet for {title}", condition.source()) }
+        }
         Some(_) => injected(String::new()),
-        None => evaluate_object(&target.display_name(), &object),
+        None => evaluate_object(&title, &object),
+    };
+    if let EntryObservation::Injected { created_uid, .. } = &mut observation {
+        *created_uid = Some(uid(&object).to_owned());
     }
+    observation
+}
+
+fn is_met(condition: &Condition, object: &DynamicObject) -> bool {
+    let scope = Scope::new().with("object", serde_json::to_value(object).unwrap_or_default());
+    condition.evaluate(&scope).unwrap_or(false)
+}
+
+/// Returns the failure if the `failureCondition` of the fault is true.
+fn check_failure_condition(ctx: &FaultContext<'_>, title: &str, object: &DynamicObject) -> Option<EntryObservation> {
+    let condition = ctx.plan?.failure_condition.as_ref().filter(|condition| is_met(condition, object))?;
+    let message = format!("`{}` is true for {title}", condition.source());
+    Some(EntryObservation::Failed { reason: reason::CONDITION_FAILED.into(), message })
 }
 
 /// Returns whether the fault of an object is active. A pod must run. If the effect of a NetworkPolicy is not verified, the message says so.
@@ -156,16 +172,17 @@ fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
 pub(super) async fn check(ctx: &FaultContext<'_>, fault_object: &FaultObject) -> Option<EntryObservation> {
     let target = ctx.resolve(&fault_object.object).await.ok()?;
     let title = target.display_name();
-    match target.get().await.ok()? {
-        Some(object) if is_owned(ctx, &object) => match evaluate_object(&title, &object) {
-            EntryObservation::Failed { message, .. } => Some(EntryObservation::Ended { by_client: false, message }),
-            _ => None,
-        },
-        Some(object) if has_lost_labels(&object) => None,
-        _ => {
-            Some(EntryObservation::Ended { by_client: true, message: format!("{title} was deleted by another client") })
-        }
-    }
+    let exists = |object: &DynamicObject| {
+        is_fault_object(ctx, fault_object, object) && object.meta().deletion_timestamp.is_none()
+    };
+    let Some(object) = target.get().await.ok()?.filter(exists) else {
+        let message = format!("{title} was deleted by another client");
+        return Some(EntryObservation::Ended { by_client: true, message });
+    };
+    check_failure_condition(ctx, &title, &object).or_else(|| match evaluate_object(&title, &object) {
+        EntryObservation::Failed { message, .. } => Some(EntryObservation::Ended { by_client: false, message }),
+        _ => None,
+    })
 }
 
 pub(super) async fn revert(ctx: &FaultContext<'_>, fault_object: &FaultObject) -> EntryObservation {
@@ -179,13 +196,7 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
         Err(failure) => return revert_failure(ctx, &fault_object.object, &failure).await,
     };
     match target.get().await {
-        Ok(Some(object)) if !is_owned(ctx, &object) && has_lost_labels(&object) => EntryObservation::Irreversible {
-            message: format!(
-                "another client removed the labels of {}; delete it unless you need it",
-                target.display_name()
-            ),
-        },
-        Ok(Some(object)) if !is_owned(ctx, &object) => EntryObservation::TargetModified {
+        Ok(Some(object)) if !is_fault_object(ctx, fault_object, &object) => EntryObservation::TargetModified {
             message: format!("{} was not created by this injection", target.display_name()),
         },
         Ok(Some(object)) => {

@@ -3,7 +3,7 @@
 use kube::{Resource, ResourceExt};
 use serde_json::Value;
 
-use super::{FaultContext, delete, revert_failure};
+use super::{FaultContext, delete, resource::is_created_by_injection, revert_failure};
 use soak_api::failureinjection::JournalEntry;
 use soak_net::cluster::{error::Class, kinds::uid, object::WriteMode};
 use soak_plan::injection::EntryObservation;
@@ -18,7 +18,8 @@ pub(super) async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Optio
     // A controller that replaces its pod does not revert the fault; this is part of the recovery.
     let by_client = object.owner_references().is_empty();
     let message = format!("{} was created again", entry.target.title());
-    (uid(&object) != entry.target.uid).then_some(EntryObservation::Ended { by_client, message })
+    (uid(&object) != entry.target.uid && !is_created_by_injection(&object))
+        .then_some(EntryObservation::Ended { by_client, message })
 }
 
 pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifest: &Value) -> EntryObservation {
@@ -31,6 +32,11 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifes
         Err(failure) => return revert_failure(ctx, &entry.target, &failure).await,
     };
     match target.get().await {
+        Ok(Some(object)) if uid(&object) != entry.target.uid && is_created_by_injection(&object) => {
+            EntryObservation::Retrying {
+                message: format!("another injection has created {title} and not deleted it yet"),
+            }
+        }
         Ok(Some(object)) if uid(&object) != entry.target.uid => {
             // Another client has created the object again, or an earlier attempt whose result was lost.
             EntryObservation::TargetModified { message: "the object already existed again".into() }

@@ -137,11 +137,11 @@ impl FieldChange {
     }
 }
 
-/// Object that a fault creates. A label with the UID of the injection identifies it.
+/// Object that a fault creates. Until its UID is known, a label with the UID of the injection identifies it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FaultObject {
-    /// Reference to the object, without its UID.
+    /// Reference to the object. The UID is set when the fault is injected.
     pub object: ObjectRef,
     /// Complete manifest of the object.
     pub manifest: Value,

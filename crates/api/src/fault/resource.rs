@@ -19,7 +19,7 @@ pub struct ResourceFault {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub success_condition: Option<String>,
-    /// CEL condition on `object` under which the injection fails.
+    /// CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub failure_condition: Option<String>,

@@ -106,7 +106,7 @@ impl InjectionMachine<'_> {
         self.status.journal.iter().filter(was_injected).any(is_reverted)
     }
 
-    /// Returns whether another client had ended the fault on all targets before the operator started to revert it.
+    /// Returns whether another client had ended the fault, or a part of it, before the operator started to revert it.
     fn has_ended_by_client(&self) -> bool {
         self.status.termination_reason == reason::TARGET_MODIFIED && self.status.failure_message.is_empty()
     }
@@ -157,8 +157,11 @@ impl InjectionMachine<'_> {
             reason::TARGET_MODIFIED => (reason::TARGET_MODIFIED, ended_by_client.as_str()),
             reason => (reason, "The injection ended early"),
         };
-        let is_early = !self.status.termination_reason.is_empty();
-        let reverted = if is_early && self.has_reverted() { " and the fault was reverted" } else { "" };
+        let reverted = match self.status.termination_reason.as_str() {
+            reason if reason.is_empty() || !self.has_reverted() => "",
+            reason::TARGET_MODIFIED => ", and the operator reverted what remained",
+            _ => " and the fault was reverted",
+        };
         let unrestored = self.describe_unrestored();
         let (reason, message) = (reason.to_owned(), format!("{message}{reverted}{unrestored}{unknown_time}"));
         self.finish(InjectionPhase::Recovered, &reason, &message);

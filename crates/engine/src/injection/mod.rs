@@ -241,7 +241,10 @@ impl InjectionMachine<'_> {
                 continue;
             }
             match self.observations.entries.get(&index) {
-                Some(EntryObservation::Injected { at, message }) => {
+                Some(EntryObservation::Injected { at, created_uid, message }) => {
+                    if let (RevertAction::Created(created), Some(uid)) = (&mut entry.revert, created_uid) {
+                        created.object.uid.clone_from(uid);
+                    }
                     entry.state = EntryState::Injected;
                     entry.injected_at = Some(*at);
                     entry.message = text::cut(message, text::MESSAGE);
@@ -318,6 +321,11 @@ impl InjectionMachine<'_> {
         if self.revert_if_interrupted() {
             return;
         }
+        for observation in self.observations.entries.values() {
+            if let EntryObservation::Failed { reason, message } = observation {
+                return self.start_reverting(reason, Some(message));
+            }
+        }
         let deadline = self.status.deadline.unwrap_or(self.now);
         if let Some(timeout) = self.pending_effect().map(|effect| effect.timeout)
             && self.plan.is_ok_and(|plan| plan.duration.is_zero())
@@ -330,16 +338,8 @@ impl InjectionMachine<'_> {
             self.check_effect();
         }
         if !is_due || self.needs_last_check() {
-            let revertible =
-                |(index, entry): (usize, &JournalEntry)| (entry.revert != RevertAction::Nothing).then_some(index);
-            let revertible: Vec<usize> = self.status.journal.iter().enumerate().filter_map(revertible).collect();
-            let observations = self.observations;
-            let ended = revertible.iter().map(|index| match observations.entries.get(index) {
-                Some(EntryObservation::Ended { by_client, message }) => Some((*by_client, message)),
-                _ => None,
-            });
-            let ended: Option<Vec<(bool, &String)>> = ended.collect();
-            let Some(&(by_client, message)) = ended.iter().flatten().max_by_key(|(by_client, _)| *by_client) else {
+            let Some((by_client, message)) = self.find_end() else {
+                let revertible = self.revertible_entries();
                 return self.effects.extend(revertible.into_iter().map(InjectionEffect::CheckFault));
             };
             let message = format!("Fault ended {}: {message}", self.describe_early_end());
@@ -352,6 +352,24 @@ impl InjectionMachine<'_> {
         }
         self.status.phase = InjectionPhase::Reverting;
         self.status.revert_started_at = Some(self.now);
+    }
+
+    /// Returns the indexes of the journal entries that have something to revert.
+    fn revertible_entries(&self) -> Vec<usize> {
+        let entries = self.status.journal.iter().enumerate();
+        entries.filter(|(_, entry)| entry.revert != RevertAction::Nothing).map(|(index, _)| index).collect()
+    }
+
+    /// Returns whether another client has ended the fault, and how it ended. Returns `None` if the fault continues: no client has ended
+    /// any part of it, and it still exists on a target.
+    fn find_end(&self) -> Option<(bool, String)> {
+        let end = |index: &usize| match self.observations.entries.get(index) {
+            Some(EntryObservation::Ended { by_client, message }) => Some((*by_client, message.clone())),
+            _ => None,
+        };
+        let entries = self.revertible_entries();
+        let (by_client, message) = entries.iter().filter_map(end).max_by_key(|(by_client, _)| *by_client)?;
+        (by_client || entries.iter().all(|index| end(index).is_some())).then_some((by_client, message))
     }
 
     /// Returns whether the operator was down, or could not watch its cluster, after the deadline.
@@ -373,11 +391,10 @@ impl InjectionMachine<'_> {
     /// no longer show which client restored them. Helpers end their faults themselves.
     fn needs_last_check(&self) -> bool {
         let (journal, observations) = (&self.status.journal, self.observations);
-        let has_ended = |index| matches!(observations.entries.get(&index), Some(EntryObservation::Ended { .. }));
         self.was_interrupted_after_deadline()
             && !journal.is_empty()
             && journal.iter().all(|entry| !matches!(entry.revert, RevertAction::Nothing | RevertAction::Helper(_)))
-            && (!observations.has_checked_fault || (0..journal.len()).all(has_ended))
+            && (!observations.has_checked_fault || self.find_end().is_some())
     }
 
     /// Reverts the fault on all targets. An entry is final only after the operator has verified the state of its target.
@@ -447,10 +464,10 @@ impl InjectionMachine<'_> {
         // An injection that ended early can have affected some of its targets.
         let affected = self.status.journal.iter().filter_map(|entry| entry.injected_at).max();
         self.status.injected_at = self.status.injected_at.or(affected);
-        if self.may_have_missed_end() && self.status.journal.iter().all(|entry| entry.state == EntryState::Superseded) {
+        self.report_revert();
+        if self.may_have_missed_end() && self.status.journal.iter().any(|entry| entry.state == EntryState::Superseded) {
             self.status.termination_reason = reason::TARGET_MODIFIED.into();
         }
-        self.report_revert();
         let ended_early = !self.status.termination_reason.is_empty();
         match self.plan {
             _ if ended_early => self.finish_reverted(None),
@@ -459,16 +476,13 @@ impl InjectionMachine<'_> {
         }
     }
 
-    /// Returns whether only the revert can show that another client has ended the fault while the operator was down: the last check got no
-    /// response, or the injection was aborted before that check.
+    /// Returns whether only the revert can show that another client has ended the fault: the check after an interruption got no response,
+    /// or the injection was aborted before the next check.
     fn may_have_missed_end(&self) -> bool {
-        let (status, observations) = (&self.status, self.observations);
-        match status.termination_reason.as_str() {
-            "" => observations.has_checked_fault && self.was_interrupted_after_deadline(),
-            reason::ABORTED => {
-                status.injected_at.is_some_and(|at| observations.interrupted_at > Some(at))
-                    && status.journal.iter().all(|entry| matches!(entry.revert, RevertAction::Fields { .. }))
-            }
+        let has_fields = |entry: &JournalEntry| matches!(entry.revert, RevertAction::Fields { .. });
+        match self.status.termination_reason.as_str() {
+            "" => self.observations.has_checked_fault && self.was_interrupted_after_deadline(),
+            reason::ABORTED => self.status.injected_at.is_some() && self.status.journal.iter().all(has_fields),
             _ => false,
         }
     }

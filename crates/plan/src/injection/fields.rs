@@ -306,14 +306,14 @@ pub fn inject_operations(changes: &[FieldChange], object: &Value) -> Vec<Value> 
 /// object that the fault changed as a whole. The result is empty if nothing of the fault remains.
 pub fn revert_operations(changes: &[FieldChange], object: &Value) -> Vec<Value> {
     let (mut reverted, mut pointers) = (Vec::new(), Vec::<String>::new());
-    for FieldChange { path, before, after, .. } in changes {
+    for change @ FieldChange { path, .. } in changes {
         // Fields never overlap, unless a hostile server has changed the shape of the object. Each would then keep a copy of one value.
         let pointer = resolve_path(path, object).map(|pointer| pointer + "/");
         if pointer.iter().any(|new| pointers.iter().any(|old| new.starts_with(old) || old.starts_with(new))) {
             continue;
         }
         let now = value_at(path, object);
-        let value = revert_value(before.as_ref(), after.as_ref(), now, &mut false);
+        let value = revert_change(change, now, &mut false);
         if value.as_ref() != now {
             reverted.push((path.as_str(), value));
             pointers.extend(pointer);
@@ -323,11 +323,25 @@ pub fn revert_operations(changes: &[FieldChange], object: &Value) -> Vec<Value> 
 }
 
 /// Returns whether another client has replaced a value of the fault, so that [`revert_operations`] keeps it.
-pub fn is_overwritten(FieldChange { path, before, after, .. }: &FieldChange, object: &Value) -> bool {
+pub fn is_overwritten(change @ FieldChange { path, before, after, .. }: &FieldChange, object: &Value) -> bool {
     // The client may have removed the list item with the field.
     let mut overwritten = before != after && resolve_path(path, object).is_none();
-    revert_value(before.as_ref(), after.as_ref(), value_at(path, object), &mut overwritten);
+    revert_change(change, value_at(path, object), &mut overwritten);
     overwritten
+}
+
+/// Returns a field that the fault has changed, but in which nothing of it remains.
+pub fn find_ended_field<'a>(changes: &'a [FieldChange], object: &Value) -> Option<&'a FieldChange> {
+    let has_ended = |change: &&FieldChange| {
+        let now = value_at(&change.path, object);
+        revert_change(change, now, &mut false).as_ref() == now && !is_left_behind(change, object, object)
+    };
+    let mut effective = changes.iter().filter(|change| !is_unchanged(change));
+    // The API server chooses the addresses and ports of a Service, so some fields may never have had the values in the journal.
+    if object["kind"] == "Service" && !effective.clone().all(|change| has_ended(&change)) {
+        return None;
+    }
+    effective.find(has_ended)
 }
 
 /// Returns whether another client has removed a field that the fault has set. The client may be replacing the map or the list item with the
@@ -473,6 +487,27 @@ fn has_fault(before: Option<&Value>, after: Option<&Value>, now: Option<&Value>)
     revert_value(before, after, now, &mut false).as_ref() != now
 }
 
+/// Objects other than [`SHARED_MAPS`] whose fields are independent. Those of a probe or a selector, for example, are not.
+const SETTINGS: [&str; 4] = ["resources", "limits", "requests", "securityContext"];
+
+fn revert_change(change: &FieldChange, now: Option<&Value>, overwritten: &mut bool) -> Option<Value> {
+    let name = segments(&change.path).last().unwrap_or_default();
+    revert_field(name, change.before.as_ref(), change.after.as_ref(), now, overwritten)
+}
+
+/// Like [`revert_value`], but if the fault has removed a map and another client has created it again, adds the old entries to it.
+fn revert_field(
+    name: &str,
+    before: Option<&Value>,
+    after: Option<&Value>,
+    now: Option<&Value>,
+    overwritten: &mut bool,
+) -> Option<Value> {
+    let is_map = (SHARED_MAPS.contains(&name) || SETTINGS.contains(&name))
+        && [before, now].into_iter().all(|value| value.is_some_and(Value::is_object));
+    revert_value(before, after.or(is_map.then_some(&json!({}))), now, overwritten)
+}
+
 /// Returns the value of a field after the fault is reverted. This is a three-way merge: the difference from `after` to `before` is applied
 /// to the value `now`. If another client has replaced a value of the fault, keeps that value and sets `overwritten`.
 fn revert_value(
@@ -491,7 +526,7 @@ fn revert_value(
         (Some(Value::Object(before)), Some(Value::Object(after)), Some(Value::Object(now))) => {
             let names: BTreeSet<&String> = before.keys().chain(after.keys()).chain(now.keys()).collect();
             let revert = |name: &String| {
-                Some((name.clone(), revert_value(before.get(name), after.get(name), now.get(name), overwritten)?))
+                Some((name.clone(), revert_field(name, before.get(name), after.get(name), now.get(name), overwritten)?))
             };
             Some(Value::Object(names.into_iter().filter_map(revert).collect()))
         }

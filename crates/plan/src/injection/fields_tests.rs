@@ -539,3 +539,26 @@ fn client_can_change_alternative_that_fault_has_chosen() {
     assert!(has_changed_alternative(&changes, &json!({"env": {"value": "new"}})));
     assert!(!has_changed_alternative(&changes, &json!({"env": {"value": "bad"}})));
 }
+
+#[test]
+fn entries_of_removed_map_return_after_client_has_created_it_again() {
+    for name in ["labels", "limits", "securityContext"] {
+        let object = |map: Value| json!({"spec": {name: map}});
+        let patch = json!([{"op": "remove", "path": format!("/spec/{name}")}]);
+        let changes = patched_fields(&patch, true, &object(json!({"a": 1, "b": 1})), &json!({"spec": {}})).unwrap();
+        let mut now = object(json!({"b": 2, "z": 2}));
+        assert_eq!(find_ended_field(&changes, &now), None);
+        apply(&revert_operations(&changes, &now), &mut now);
+        assert_eq!(now, object(json!({"a": 1, "b": 2, "z": 2})));
+        assert_eq!(revert_operations(&changes, &now), [] as [Value; 0]);
+    }
+}
+
+#[test]
+fn field_that_client_has_reverted_is_found_while_others_have_fault() {
+    let object = |a: &str, b: &str| json!({"data": {"a": a, "b": b}});
+    let changes = differences(&object("good", "good"), &object("bad", "bad"), &all_paths());
+    for (b, expected) in [("bad", None), ("good", Some("/data/b")), ("theirs", Some("/data/b"))] {
+        assert_eq!(find_ended_field(&changes, &object("bad", b)).map(|field| field.path.as_str()), expected);
+    }
+}

@@ -42,6 +42,8 @@ pub enum EntryObservation {
     Injected {
         /// Time since which the fault exists.
         at: DateTime<Utc>,
+        /// UID of the object that the fault has created, if any.
+        created_uid: Option<String>,
         message: String,
     },
     /// The target is being deleted, which can't be reverted, but it is still running.

@@ -90,11 +90,12 @@ fn fault_that_another_client_reverts_ends_its_injection() {
 }
 
 #[test]
-fn fault_stays_active_while_one_of_its_targets_is_affected() {
+fn fault_stays_active_on_other_targets_unless_client_has_ended_it() {
     let mut world = World::new(&json!({"duration": "1h"})).in_phase(InjectionPhase::Injected);
     world.injection.status.as_mut().unwrap().journal = journal_entries(&["a", "b"]);
-    let observations = entry(EntryObservation::Ended { by_client: true, message: "changed".into() });
-    let InjectionDecision { status, effects, .. } = world.decide(&observations);
+    let ended = |by_client| entry(EntryObservation::Ended { by_client, message: "changed".into() });
+    assert_eq!(world.decide(&ended(true)).status.termination_reason, reason::TARGET_MODIFIED);
+    let InjectionDecision { status, effects, .. } = world.decide(&ended(false));
     assert_eq!(status.phase, InjectionPhase::Injected);
     assert_eq!(effects, [InjectionEffect::CheckFault(0), InjectionEffect::CheckFault(1)]);
 }
@@ -117,7 +118,8 @@ fn terminating_target_has_its_grace_period_to_stop() {
 /// The result of the deletion is lost if another client changes the injection at the same time.
 #[test]
 fn pod_that_was_killed_just_before_the_end_counts_as_injected() {
-    let injected = |world: &World| EntryObservation::Injected { at: world.now, message: String::new() };
+    let injected =
+        |world: &World| EntryObservation::Injected { at: world.now, created_uid: None, message: String::new() };
     let not_injected = |_: &World| EntryObservation::NotInjected { reason: "Aborted".into(), message: "alive".into() };
     let lost = |_: &World| EntryObservation::Retrying { message: "no response".into() };
     for (observe, expected) in [
@@ -204,7 +206,9 @@ fn failure_on_one_target_reverts_all() {
         let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injecting);
         world.injection.status.as_mut().unwrap().journal = journal_entries(&["a", "b"]);
         let mut observations = InjectionObservations::default();
-        observations.entries.insert(0, EntryObservation::Injected { at: world.now, message: String::new() });
+        observations
+            .entries
+            .insert(0, EntryObservation::Injected { at: world.now, created_uid: None, message: String::new() });
         observations.entries.insert(1, second);
         let InjectionDecision { status, effects, .. } = world.decide(&observations);
         assert_eq!((status.phase, status.termination_reason.as_str()), (InjectionPhase::Reverting, ending));
@@ -234,7 +238,7 @@ fn fault_observed_late_does_not_time_out() {
     let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injecting);
     let at = world.now + TimeDelta::seconds(55);
     world.advance_time(TimeDelta::seconds(61));
-    let observations = entry(EntryObservation::Injected { at, message: String::new() });
+    let observations = entry(EntryObservation::Injected { at, created_uid: None, message: String::new() });
     let InjectionDecision { status, wake_at, .. } = world.decide(&observations);
     assert_eq!((status.phase, status.injected_at), (InjectionPhase::Injected, Some(at)));
     assert_eq!((status.deadline, wake_at), (Some(at + TimeDelta::seconds(10)), Some(at + TimeDelta::seconds(10))));
@@ -290,7 +294,7 @@ fn irreversible_fault_is_reported_as_left_behind() {
 fn event_and_message_name_change_of_other_client_that_ended_fault() {
     for (act, message) in [
         (None, "The fault has ended; ConfigMap settings: changed"),
-        (Some(Event::Abort), "The injection was aborted; ConfigMap settings: changed"),
+        (Some(Event::Abort), "Another client ended the fault before its deadline; ConfigMap settings: changed"),
     ] {
         let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
         world.apply(Event::ChangeField);
@@ -412,16 +416,4 @@ fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
     }
     let message = world.decide(&observations).status.message;
     assert!(message.starts_with("Another client ended the fault while the operator was down, possibly"), "{message}");
-}
-
-#[test]
-fn abort_after_downtime_of_operator_reports_fault_that_client_has_ended() {
-    let mut world = World::new(&json!({"duration": "1h"})).in_phase(InjectionPhase::Injected);
-    world.advance_time(TimeDelta::minutes(10));
-    world.injection.spec.abort = true;
-    let entries = [(0, EntryObservation::TargetModified { message: String::new() })].into();
-    let mut observations = InjectionObservations { entries, ..InjectionObservations::default() };
-    assert_eq!(world.decide(&observations).status.reason, reason::ABORTED);
-    observations.interrupted_at = Some(world.now);
-    assert_eq!(world.decide(&observations).status.reason, reason::TARGET_MODIFIED);
 }

@@ -336,7 +336,7 @@ impl World {
             return Some(superseded);
         }
         if self.value == "bad" {
-            return Some(EntryObservation::Injected { at: self.now, message: String::new() });
+            return Some(EntryObservation::Injected { at: self.now, created_uid: None, message: String::new() });
         }
         if self.value != before {
             return Some(superseded);
@@ -353,7 +353,7 @@ impl World {
         self.value = "bad".into();
         self.injected_uid = self.uid;
         self.changed_by_other_client = false;
-        Some(EntryObservation::Injected { at: self.now, message: String::new() })
+        Some(EntryObservation::Injected { at: self.now, created_uid: None, message: String::new() })
     }
 
     fn check(&self, index: usize) -> Option<EntryObservation> {
