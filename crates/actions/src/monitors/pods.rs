@@ -26,14 +26,21 @@ pub(super) fn restarts(pod: &DynamicObject) -> u64 {
     containers(pod).iter().filter_map(|it| it["restartCount"].as_u64()).fold(0, u64::saturating_add)
 }
 
-/// Returns whether a container has failed soon after a restart. The kubelet can report this state instead of `CrashLoopBackOff` for most of
-/// the backoff.
-fn has_crashed_again(container: &Value) -> bool {
-    let terminated = &container["state"]["terminated"];
-    let times = parse_time(&terminated["startedAt"]).zip(parse_time(&terminated["finishedAt"]));
-    container["restartCount"].as_u64() > Some(0)
-        && terminated["exitCode"] != 0
-        && times.is_some_and(|(start, end)| end - start < BACKOFF_RESET)
+/// Returns whether a container has terminated soon after a restart, and will be restarted again. The kubelet can report this state instead of
+/// `CrashLoopBackOff` for most of the backoff.
+fn has_crashed_again(pod: &DynamicObject) -> bool {
+    let statuses = |field: &str| pod.data["status"][field].as_array().into_iter().flatten();
+    let has_crashed = |container: &Value, restarts_after_success: bool| {
+        let terminated = &container["state"]["terminated"];
+        let times = parse_time(&terminated["startedAt"]).zip(parse_time(&terminated["finishedAt"]));
+        container["restartCount"].as_u64() > Some(0)
+            && (restarts_after_success || terminated["exitCode"] != 0)
+            && times.is_some_and(|(start, end)| end - start < BACKOFF_RESET)
+    };
+    // The kubelet stops the sidecars after all regular containers have terminated.
+    let needs_init_containers = statuses("containerStatuses").any(|it| it["state"]["terminated"].is_null());
+    statuses("containerStatuses").any(|it| has_crashed(it, pod.data["spec"]["restartPolicy"] == "Always"))
+        || needs_init_containers && statuses("initContainerStatuses").any(|it| has_crashed(it, false))
 }
 
 fn parse_time(time: &Value) -> Option<DateTime<Utc>> {
@@ -83,7 +90,7 @@ pub(super) fn subject(pod: &DynamicObject, since: DateTime<Utc>, now: DateTime<U
         "restarted": restarted,
         "oomKilled": oom_killed,
         "crashLoop": containers.iter().filter_map(waiting).any(|reason| reason == "CrashLoopBackOff")
-            || !terminated && containers.iter().copied().any(has_crashed_again),
+            || !terminated && has_crashed_again(pod),
         "reason": reason.unwrap_or_default(),
     });
     #[expect(clippy::cast_precision_loss, reason = "nothing restarts that often")]
@@ -102,6 +109,25 @@ mod tests {
         .unwrap();
         let at = |text: &str| DateTime::parse_from_rfc3339(text).unwrap().to_utc();
         subject(&pod, at("2026-01-01T10:00:00Z"), at("2026-01-01T10:05:00Z")).value
+    }
+
+    #[test]
+    fn only_container_that_will_be_restarted_is_in_crash_loop() {
+        let ended = |restarts: u32, code: i32| {
+            let terminated =
+                json!({"startedAt": "2026-01-01T10:04:50Z", "finishedAt": "2026-01-01T10:04:51Z", "exitCode": code});
+            json!({"restartCount": restarts, "state": {"terminated": terminated}})
+        };
+        for (policy, sidecar, container, expected) in [
+            ("Always", json!({}), ended(5, 0), true),
+            ("OnFailure", json!({}), ended(5, 0), false),
+            ("Never", ended(1, 137), ended(0, 0), false),
+            ("Never", ended(1, 137), json!({"state": {"running": {}}}), true),
+        ] {
+            let status = json!({"initContainerStatuses": [sidecar], "containerStatuses": [container]});
+            let pod = json!({"metadata": {}, "spec": {"restartPolicy": policy}, "status": status});
+            assert_eq!(has_crashed_again(&serde_json::from_value(pod).unwrap()), expected, "{policy}: {status}");
+        }
     }
 
     #[test]

@@ -76,8 +76,8 @@ impl CheckSamples {
             let pods = observation.pods.pods().iter().filter_map(|pod| pod.series.get(resource));
             pods.for_each(|series| merge(&mut self.values, series));
         } else {
-            merge(&mut self.values, &observation.series);
             let is_extreme = [Statistic::Min, Statistic::Max].contains(&check.statistic);
+            merge(&mut self.values, if is_extreme { &observation.series } else { &observation.regular_series });
             let extra = observation.extra_sketches.iter().filter(|_| is_extreme);
             let new = observation.sketches.iter().chain(extra).filter(|(at, _)| from < *at && *at <= until);
             new.for_each(|(_, sketch)| self.values.sketch.merge(sketch));

@@ -364,4 +364,5 @@ fn checks_include_value_that_fires_alert_between_intervals() {
     let subject = Subject { name: String::new(), sample: Some(9.0), value: json!({}) };
     observation.update(world.now, evaluate(plan, &Scope::new(), vec![subject]), false);
     assert_eq!(observation.extra_sketches[0].1.max(), Some(9.0));
+    assert!(observation.sketches.is_empty() && observation.regular_series.total().is_none(), "other statistics");
 }

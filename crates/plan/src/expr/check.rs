@@ -366,7 +366,7 @@ impl Checker<'_> {
                 format!("call it as x.{other}(), not as {other}(x)")
             }
         } else if functions::function_names(method).any(|known| known == name) {
-            "it takes another number of arguments".to_owned()
+            "the number of arguments is wrong".to_owned()
         } else {
             let suggestion =
                 closest_match(name, functions::function_names(method).chain(functions::function_names(!method)))

@@ -165,7 +165,7 @@ fn evaluate_value(expression: &Expression, scope: &Scope, missing: &mut Option<S
     }
 }
 
-/// Returns the sample for a number. NaN is no sample. Infinite values become finite, so that JSON can hold them.
+/// Returns the sample for a number, or `None` for NaN. Infinite values become finite, so that JSON can hold them.
 pub fn to_sample(number: f64) -> Option<f64> {
     (!number.is_nan()).then(|| number.clamp(-MAX_SAMPLE, MAX_SAMPLE))
 }
@@ -193,6 +193,8 @@ pub struct MonitorObservation {
     failed_conditions: Option<BTreeSet<(usize, String)>>,
     /// Samples that are not in the status yet.
     pub series: Series,
+    /// Like `series`, but without the extra samples of new conditions. Empty unless a check reads the monitor.
+    pub regular_series: Series,
     /// Resource usage of pods that is not in the status yet.
     pub pods: PodSeries,
     /// Result of each evaluation: 1 if an alert condition was true, otherwise 0. Empty unless a check reads the monitor.
@@ -231,6 +233,7 @@ impl MonitorObservation {
             interval_milliseconds: width,
             is_checked: plan.is_checked,
             series: Series::new(MAX_BUCKETS, width),
+            regular_series: Series::new(MAX_BUCKETS, width),
             pods: PodSeries::new(MAX_POD_BUCKETS, width),
             is_recorded: false,
             is_new: true,
@@ -240,6 +243,7 @@ impl MonitorObservation {
     /// Removes the samples that are in the status, which end at or before `millis` milliseconds after 1970.
     pub fn discard_before(&mut self, millis: i64) {
         self.series.discard_before(millis);
+        self.regular_series.discard_before(millis);
         self.pods.discard_before(millis);
         self.failures.discard_before(millis);
         self.sampled_failures.discard_before(millis);
@@ -317,6 +321,9 @@ impl MonitorObservation {
             pods.extend(usage.filter(|_| sampled));
             if let (Some(sample), true) = (sample, sampled || self.has_new_condition(&name, &matched_rules)) {
                 self.series.record(now.timestamp_millis(), sample);
+                if sampled && self.is_checked {
+                    self.regular_series.record(now.timestamp_millis(), sample);
+                }
             }
             for rule in failed_rules {
                 let key = (rule, name.clone());
