@@ -227,12 +227,18 @@ async fn created_object_is_deleted_after_client_has_removed_its_labels() {
     let _operator = start_operator(&namespace);
     let manifest =
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "fault"}, "data": {"mode": "bad"}});
-    inject(&namespace, "create", json!({"resource": {"manifest": manifest}, "duration": "1h"})).await;
-    wait_until(&namespace, "create", InjectionPhase::Injected).await;
+    let resource = json!({"manifest": manifest, "successCondition": "!has(object.metadata.labels)"});
+    inject(&namespace, "create", json!({"resource": resource, "duration": "1h"})).await;
+    wait_for("the UID in the journal", || async {
+        let entry = injections(&namespace).get("create").await.ok()?.status?.journal.pop()?;
+        matches!(entry.revert, RevertAction::Created(created) if !created.object.uid.is_empty()).then_some(())
+    })
+    .await;
     maps(&namespace)
         .replace("fault", &PostParams::default(), &serde_json::from_value(manifest).unwrap())
         .await
         .unwrap();
+    wait_until(&namespace, "create", InjectionPhase::Injected).await;
     let abort = Patch::Merge(json!({"spec": {"abort": true}}));
     injections(&namespace).patch("create", &PatchParams::default(), &abort).await.unwrap();
     wait_until(&namespace, "create", InjectionPhase::Recovered).await;

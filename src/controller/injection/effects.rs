@@ -146,7 +146,9 @@ impl InjectionReconciler<'_> {
                 InjectionEffect::CheckFault(index) => {
                     entries.push((index, Task::Check));
                     let is_due = self.status().deadline.is_some_and(|at| at <= soak_net::clock::now());
-                    if is_due && !std::mem::replace(&mut observations.has_checked_fault, true) {
+                    if (is_due || self.injection.spec.abort)
+                        && !std::mem::replace(&mut observations.has_checked_fault, true)
+                    {
                         result = PerformResult::Changed;
                     }
                 }
@@ -184,7 +186,8 @@ impl InjectionReconciler<'_> {
     ) -> bool {
         let (identity, journal, deadline) = (self.identity(), self.status().journal, self.status().deadline);
         // Checks end at the deadline, but the check after an interruption of the operator starts later.
-        let is_last_check = observations.has_checked_fault && observations.interrupted_at > deadline;
+        let has_checked_fault = observations.has_checked_fault;
+        let is_last_check = has_checked_fault && observations.interrupted_at > deadline;
         let deadline = if is_last_check { Some(soak_net::clock::now() + LAST_CHECK_TIMEOUT) } else { deadline };
         let reverts = entries.iter().any(|(_, task)| *task == Task::Revert);
         let cluster = self.connect_cluster(&identity, reverts);
@@ -192,7 +195,9 @@ impl InjectionReconciler<'_> {
             Err(message) => Some(self.handle_missing_cluster(&identity.namespace, message).await),
             Ok(_) => None,
         };
-        let due = entries.into_iter().filter(|(index, task)| !self.cache.is_backing_off(&task.name(*index)));
+        let due = entries.into_iter().filter(|(index, task)| {
+            *task == Task::Check && has_checked_fault || !self.cache.is_backing_off(&task.name(*index))
+        });
         let work = due.filter_map(|(index, task)| journal.get(index).map(|entry| (index, task, entry)));
         let done = join_all(work.map(|(index, task, entry)| {
             let (identity, cluster, missing_cluster) = (&identity, cluster.as_ref().ok(), missing_cluster.clone());
@@ -212,7 +217,7 @@ impl InjectionReconciler<'_> {
                     Task::Inject => {
                         self.cache.start_write(index);
                         let outcome = faults::inject(&context, entry).await;
-                        if !matches!(outcome, EntryObservation::Retrying { .. }) {
+                        if !matches!(outcome.state(), EntryObservation::Retrying { .. }) {
                             self.cache.finish_write(index);
                         }
                         // The recovery time starts when the target stops, so a terminating target is checked often.
@@ -235,7 +240,7 @@ impl InjectionReconciler<'_> {
         .await;
         let mut has_changed = false;
         for (index, task, observation, pending_until) in done {
-            let retry = match &observation {
+            let retry = match observation.as_ref().map(EntryObservation::state) {
                 None
                 | Some(
                     EntryObservation::Retrying { .. }
@@ -251,7 +256,7 @@ impl InjectionReconciler<'_> {
                 self.cache.record_attempt(&task.name(index), retry, pending_until);
             }
             let Some(observation) = observation else { continue };
-            if let EntryObservation::Retrying { message } = &observation {
+            if let EntryObservation::Retrying { message } = observation.state() {
                 info!(entry = index, message, "injecting or reverting the fault is still pending");
             }
             has_changed |= observations.entries.get(&index) != Some(&observation);
@@ -299,7 +304,7 @@ impl InjectionReconciler<'_> {
             Err(message) => return TargetSearch::NotYet { reason: reason::CLUSTER_UNREACHABLE.into(), message },
         };
         let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);
-        // A server can delay the search, so it must not keep the cached injections.
+        // An API server can delay the search, so the cached injections are released first.
         let (before, restoring) = {
             let stored = self.ctx.store.state();
             let restoring = plan.as_ref().ok().and_then(|plan| plan.target.as_ref()).and_then(|target| {

@@ -10,7 +10,7 @@ use kube::Client;
 
 use super::{InjectionError, helper::HelperSettings};
 use soak_api::{
-    failureinjection::{JournalEntry, MAX_TARGETS, ObjectRef},
+    failureinjection::{JournalEntry, MAX_TARGETS, ObjectRef, RevertAction},
     limits,
     names::reason,
 };
@@ -129,8 +129,14 @@ impl InjectionLimits {
         }
         let text = serde_json::to_vec(journal).unwrap_or_default();
         let bytes = text.len();
+        // A patch can have to create all parents of each field.
+        let parents = |entry: &JournalEntry| match &entry.revert {
+            RevertAction::Fields { fields, .. } => fields.iter().map(|it| it.path.matches('/').skip(1).count()).sum(),
+            _ => 0,
+        };
+        let memory = limits::tree_bytes(&text).max(limits::OBJECT * journal.iter().map(parents).sum::<usize>());
         // The status has to remain readable, or the fault would never be reverted.
-        if bytes > MAX_JOURNAL_BYTES || limits::tree_bytes(&text) > limits::MAX_TREE / 2 {
+        if bytes > MAX_JOURNAL_BYTES || memory > limits::MAX_TREE / 2 {
             return Err(InjectionError::permanent(
                 reason::DENIED_BY_POLICY,
                 format!("the journal is too large ({bytes} bytes); select fewer objects or smaller fields"),

@@ -1,5 +1,7 @@
 //! Changes fields of an object and reverts them. Each patch applies only if the object has not changed since it was read.
 
+use std::hash::{BuildHasher, RandomState};
+
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
@@ -191,7 +193,7 @@ fn find_left_behind<'a>(fields: &'a [FieldChange], unreverted: &Value, object: &
     run_blocking(|| fields.iter().find(|field| is_left_behind(field, unreverted, object)))
 }
 
-/// Returns how the fault ended, or `None` while each field that it has changed contains a part of it.
+/// Returns how the fault ended, or `None` while the fault remains, at least partly, in every changed field.
 pub(super) async fn check(
     ctx: &FaultContext<'_>,
     entry: &JournalEntry,
@@ -216,7 +218,8 @@ pub(super) async fn revert(
     let mut last_error = String::from("the object changes too often");
     let mut rejected_version = None;
     let mut has_patched = false;
-    let (mut accepted_operations, mut unreverted) = (Vec::new(), None);
+    // The operations can be as large as the object, so only the hash of the last accepted ones is kept.
+    let (hasher, mut accepted_hash, mut unreverted) = (RandomState::new(), None, None);
     for attempt in 0..MAX_ATTEMPTS {
         let (target, object) = match look_up_target(ctx, entry).await {
             Ok(TargetLookup::Object(target, object)) => (target, object),
@@ -224,8 +227,9 @@ pub(super) async fn revert(
             Err(failure) => return revert_failure(ctx, &entry.target, &failure).await,
         };
         let operations = revert_operations(fields, &object);
+        let hash = Some(hasher.hash_one(&operations));
         // If another client has replaced an object of the fault, such as a probe, the API server sets its defaults again.
-        let has_only_defaults = operations == accepted_operations && is_adopted(fields, &object);
+        let has_only_defaults = hash == accepted_hash && is_adopted(fields, &object);
         if operations.is_empty() || has_only_defaults {
             if ctx.has_pending_request() {
                 return EntryObservation::Retrying { message: "an earlier request may still inject the fault".into() };
@@ -296,11 +300,11 @@ pub(super) async fn revert(
         let tests = field_tests.unwrap_or_else(|| version_test(&object));
         has_patched = true;
         // The next attempt reads the object again and confirms the revert.
-        match patch_if_unchanged(&target, &object, subresource, tests, operations.clone()).await {
+        match patch_if_unchanged(&target, &object, subresource, tests, operations).await {
             Ok(()) if soak_api::test_switches::is_disabled("read-back") => {
                 return EntryObservation::Reverted { message: String::new() };
             }
-            Ok(()) => (accepted_operations, unreverted) = (operations, unreverted.or(Some(object))),
+            Ok(()) => (accepted_hash, unreverted) = (hash, unreverted.or(Some(object))),
             Err(failure) if is_test_failure(&failure) => {
                 if failure.class == Class::Invalid {
                     rejected_version = Some(object["metadata"]["resourceVersion"].clone());

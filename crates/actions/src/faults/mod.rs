@@ -317,7 +317,7 @@ fn not_started(message: impl Into<String>) -> EntryObservation {
 
 /// Returns the observation that the fault is active now.
 pub(crate) fn injected(message: impl Into<String>) -> EntryObservation {
-    EntryObservation::Injected { at: clock::now(), created_uid: None, message: message.into() }
+    EntryObservation::Injected { at: clock::now(), message: message.into() }
 }
 
 /// Returns the observation for a failed request to inject: it is either final or retried.
@@ -546,6 +546,18 @@ mod tests {
             let journal = [JournalEntry { target, revert: revert_action, ..JournalEntry::default() }];
             assert_eq!(check_revertible(&journal).is_ok(), accepted, "{journal:?}");
         }
+    }
+
+    #[test]
+    fn journal_whose_fields_have_too_many_parents_is_rejected() {
+        let check = |depth: usize| {
+            let field = |number| {
+                soak_api::failureinjection::FieldChange::new(format!("/{number}{}", "/a".repeat(depth)), None, None)
+            };
+            let revert = RevertAction::Fields { subresource: String::new(), fields: (0..500).map(field).collect() };
+            InjectionLimits::check_size(&[JournalEntry { revert, ..JournalEntry::default() }])
+        };
+        assert!(check(8).is_ok() && check(30).is_err());
     }
 
     #[test]

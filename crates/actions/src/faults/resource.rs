@@ -86,7 +86,7 @@ pub(super) fn is_owned(ctx: &FaultContext<'_>, object: &DynamicObject) -> bool {
     object.meta().labels.as_ref().and_then(|labels| labels.get(label::INJECTION_UID)) == Some(&ctx.injection.uid)
 }
 
-/// Returns whether an object is that of the fault. Another client can remove its labels, for example with `kubectl replace`.
+/// Returns whether this injection created the object. Another client can remove its labels, for example with `kubectl replace`.
 fn is_fault_object(ctx: &FaultContext<'_>, fault_object: &FaultObject, object: &DynamicObject) -> bool {
     let known_uid = &fault_object.object.uid;
     is_owned(ctx, object) || !known_uid.is_empty() && uid(object) == known_uid
@@ -103,7 +103,7 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
         Err(failure) => return read_failure(failure),
     };
     let object = match target.get().await {
-        Ok(Some(object)) if is_owned(ctx, &object) => object,
+        Ok(Some(object)) if is_fault_object(ctx, fault_object, &object) => object,
         Ok(Some(_)) => {
             let message = format!("{} already exists and was not created by this injection", target.display_name());
             return EntryObservation::NotInjected { reason: reason::ALREADY_EXISTS.into(), message };
@@ -121,20 +121,16 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
         Err(failure) => return read_failure(failure),
     };
     let title = target.display_name();
-    if let Some(failed) = check_failure_condition(ctx, &title, &object) {
-        return failed;
-    }
-    let mut observation = match ctx.plan.and_then(|plan| plan.success_condition.as_ref()) {
-        Some(condition) if !is_met(condition, &object) => {
-            EntryObservation::Retrying { message: format!("`{}` is not true yet for {title}", condition.source()) }
+    let state = check_failure_condition(ctx, &title, &object).unwrap_or_else(|| {
+        match ctx.plan.and_then(|plan| plan.success_condition.as_ref()) {
+            Some(condition) if !is_met(condition, &object) => {
+                EntryObservation::Retrying { message: format!("`{}` is not true yet for {title}", condition.source()) }
+            }
+            Some(_) => injected(String::new()),
+            None => evaluate_object(&title, &object),
         }
-        Some(_) => injected(String::new()),
-        None => evaluate_object(&title, &object),
-    };
-    if let EntryObservation::Injected { created_uid, .. } = &mut observation {
-        *created_uid = Some(uid(&object).to_owned());
-    }
-    observation
+    });
+    EntryObservation::Created { uid: uid(&object).to_owned(), state: Box::new(state) }
 }
 
 fn is_met(condition: &Condition, object: &DynamicObject) -> bool {

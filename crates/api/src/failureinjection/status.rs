@@ -141,7 +141,7 @@ impl FieldChange {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FaultObject {
-    /// Reference to the object. The UID is set when the fault is injected.
+    /// Reference to the object. The UID is set after the object was created.
     pub object: ObjectRef,
     /// Complete manifest of the object.
     pub manifest: Value,

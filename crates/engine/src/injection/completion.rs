@@ -111,7 +111,7 @@ impl InjectionMachine<'_> {
         self.status.termination_reason == reason::TARGET_MODIFIED && self.status.failure_message.is_empty()
     }
 
-    /// Returns the end of a message about a fault that has ended without a revert.
+    /// Returns a phrase that says when a fault ended early, such as `before its deadline`.
     pub(super) fn describe_early_end(&self) -> &'static str {
         if self.was_interrupted_after_deadline() {
             "while the operator was down, possibly before its deadline"

@@ -240,11 +240,15 @@ impl InjectionMachine<'_> {
             if entry.state != EntryState::Planned {
                 continue;
             }
-            match self.observations.entries.get(&index) {
-                Some(EntryObservation::Injected { at, created_uid, message }) => {
-                    if let (RevertAction::Created(created), Some(uid)) = (&mut entry.revert, created_uid) {
-                        created.object.uid.clone_from(uid);
-                    }
+            let mut observation = self.observations.entries.get(&index);
+            if let (Some(EntryObservation::Created { uid, state }), RevertAction::Created(created)) =
+                (observation, &mut entry.revert)
+            {
+                created.object.uid.clone_from(uid);
+                observation = Some(state);
+            }
+            match observation {
+                Some(EntryObservation::Injected { at, message }) => {
                     entry.state = EntryState::Injected;
                     entry.injected_at = Some(*at);
                     entry.message = text::cut(message, text::MESSAGE);
@@ -318,13 +322,26 @@ impl InjectionMachine<'_> {
 
     /// The fault exists until its deadline, or until a user, another client or the target ends it.
     fn advance_injected(&mut self) {
-        if self.revert_if_interrupted() {
-            return;
+        // The result of an aborted injection must not depend on the time of its latest check.
+        let is_urgent = self.is_deleting() || self.observations.kill_switch.is_some();
+        if self.injection.spec.abort && !is_urgent && self.is_ended_by_revert() && !self.observations.has_checked_fault
+        {
+            return self.check_fault();
         }
         for observation in self.observations.entries.values() {
             if let EntryObservation::Failed { reason, message } = observation {
                 return self.start_reverting(reason, Some(message));
             }
+        }
+        if let Some((by_client, message)) = self.find_end() {
+            let message = format!("Fault ended {}: {message}", self.describe_early_end());
+            self.emit_event(ObjectEventType::Warning, event::FAULT_ENDED, message);
+            if by_client {
+                return self.start_reverting(reason::TARGET_MODIFIED, None);
+            }
+        }
+        if self.revert_if_interrupted() {
+            return;
         }
         let deadline = self.status.deadline.unwrap_or(self.now);
         if let Some(timeout) = self.pending_effect().map(|effect| effect.timeout)
@@ -337,21 +354,21 @@ impl InjectionMachine<'_> {
         if !is_due {
             self.check_effect();
         }
-        if !is_due || self.needs_last_check() {
-            let Some((by_client, message)) = self.find_end() else {
-                let revertible = self.revertible_entries();
-                return self.effects.extend(revertible.into_iter().map(InjectionEffect::CheckFault));
-            };
-            let message = format!("Fault ended {}: {message}", self.describe_early_end());
-            self.emit_event(ObjectEventType::Warning, event::FAULT_ENDED, message);
-            if by_client {
-                return self.start_reverting(reason::TARGET_MODIFIED, None);
+        if self.find_end().is_none() {
+            if !is_due || self.needs_last_check() {
+                return self.check_fault();
             }
-        } else if self.may_have_missed_effect() {
-            return self.check_effect();
+            if self.may_have_missed_effect() {
+                return self.check_effect();
+            }
         }
         self.status.phase = InjectionPhase::Reverting;
         self.status.revert_started_at = Some(self.now);
+    }
+
+    fn check_fault(&mut self) {
+        let entries = self.revertible_entries();
+        self.effects.extend(entries.into_iter().map(InjectionEffect::CheckFault));
     }
 
     /// Returns the indexes of the journal entries that have something to revert.
@@ -388,13 +405,16 @@ impl InjectionMachine<'_> {
     }
 
     /// Returns whether another client may have ended the fault while the operator was down. After the revert has started, the targets
-    /// no longer show which client restored them. Helpers end their faults themselves.
+    /// no longer show which client restored them.
     fn needs_last_check(&self) -> bool {
-        let (journal, observations) = (&self.status.journal, self.observations);
-        self.was_interrupted_after_deadline()
-            && !journal.is_empty()
+        self.was_interrupted_after_deadline() && self.is_ended_by_revert() && !self.observations.has_checked_fault
+    }
+
+    /// Returns whether the fault lasts until the operator reverts it. Helpers end their faults themselves.
+    fn is_ended_by_revert(&self) -> bool {
+        let journal = &self.status.journal;
+        !journal.is_empty()
             && journal.iter().all(|entry| !matches!(entry.revert, RevertAction::Nothing | RevertAction::Helper(_)))
-            && (!observations.has_checked_fault || self.find_end().is_some())
     }
 
     /// Reverts the fault on all targets. An entry is final only after the operator has verified the state of its target.
@@ -465,7 +485,12 @@ impl InjectionMachine<'_> {
         let affected = self.status.journal.iter().filter_map(|entry| entry.injected_at).max();
         self.status.injected_at = self.status.injected_at.or(affected);
         self.report_revert();
-        if self.may_have_missed_end() && self.status.journal.iter().any(|entry| entry.state == EntryState::Superseded) {
+        // If the check after an interruption got no response, the revert that follows it shows whether the fault had ended.
+        if self.observations.has_checked_fault
+            && self.was_interrupted_after_deadline()
+            && self.status.termination_reason.is_empty()
+            && self.status.journal.iter().all(|entry| entry.state == EntryState::Superseded)
+        {
             self.status.termination_reason = reason::TARGET_MODIFIED.into();
         }
         let ended_early = !self.status.termination_reason.is_empty();
@@ -473,17 +498,6 @@ impl InjectionMachine<'_> {
             _ if ended_early => self.finish_reverted(None),
             Ok(plan) if plan.recovery.is_some() => self.status.phase = InjectionPhase::Recovering,
             _ => self.finish_reverted(Some(now)),
-        }
-    }
-
-    /// Returns whether only the revert can show that another client has ended the fault: the check after an interruption got no response,
-    /// or the injection was aborted before the next check.
-    fn may_have_missed_end(&self) -> bool {
-        let has_fields = |entry: &JournalEntry| matches!(entry.revert, RevertAction::Fields { .. });
-        match self.status.termination_reason.as_str() {
-            "" => self.observations.has_checked_fault && self.was_interrupted_after_deadline(),
-            reason::ABORTED => self.status.injected_at.is_some() && self.status.journal.iter().all(has_fields),
-            _ => false,
         }
     }
 

@@ -108,7 +108,7 @@ pub fn connect_restricted(config: &Config, networks: &Networks) -> kube::Result<
                 .pool_max_idle_per_host(MAX_IDLE_CONNECTIONS)
                 .build(connector),
         );
-    // All requests name their namespace. That of the kubeconfig can be long, and each clone of the client would copy it.
+    // All requests name their namespace. The kubeconfig's namespace can be long, and each clone of the client would copy it.
     let raw = Client::new(service, "default");
     Ok(Client::new(LimitedService { inner: raw, deadline: CALL_DEADLINE, remote: true }, "default"))
 }
@@ -262,12 +262,13 @@ impl Service<Request<Body>> for LimitedService {
         let kind = ResponseKind::from_request(&request);
         let deadline = if kind == ResponseKind::Proxy { Duration::MAX } else { self.deadline };
         let remote = self.remote;
-        let is_remote_list = remote && request.extensions().get::<&'static str>() == Some(&"list");
+        let is_remote_list =
+            remote && matches!(request.extensions().get::<&'static str>(), Some(&("list" | "list_metadata")));
         let max_tree = if !self.remote && requests_own_resources(&request) { usize::MAX } else { enforced(MAX_TREE) };
         Box::pin(async move {
             let answer = async {
                 let (parts, body) = inner.send(request).await.map_err(BoxError::from)?.into_parts();
-                // kube parses responses with any other status, such as 300, as objects.
+                // kube treats only 4xx and 5xx as errors. It parses other responses, such as 300, as objects.
                 let is_error = parts.status.is_client_error() || parts.status.is_server_error();
                 let body = match kind {
                     ResponseKind::Log if parts.status.is_success() => body.map_err(BoxError::from).boxed_unsync(),
@@ -322,8 +323,8 @@ struct Page {
 }
 
 impl Page {
-    /// Returns whether the identifiers are short, and kube can keep the page while it waits for the next one. Some APIs ignore the size of
-    /// pages, but they return the whole list at once.
+    /// Returns whether the identifiers are short, and kube can keep the page while it waits for the next one. The last page can have any
+    /// number of items, because some APIs ignore the page size.
     fn is_within_limits(&self) -> bool {
         let items = self.items.as_deref().unwrap_or_default();
         let is_last = self.metadata.continue_.0 == 0;

@@ -87,7 +87,7 @@ impl ActiveInjection {
         Some(Self { claims: claims(&status.journal), ..Self::without_claims(injection) })
     }
 
-    /// Replaces many or long claims by claims of the whole objects, because each search for targets keeps a copy.
+    /// Replaces the claims with claims on whole objects if they take much memory. Each search for targets copies the claims.
     #[must_use]
     pub fn shorten(mut self) -> Self {
         let bytes = |claim: &Claim| size_of::<Claim>() + claim.object.len() + claim.field.len();

@@ -330,18 +330,23 @@ pub fn is_overwritten(change @ FieldChange { path, before, after, .. }: &FieldCh
     overwritten
 }
 
-/// Returns a field that the fault has changed, but in which nothing of it remains.
+/// Returns a changed field that no longer contains any part of the fault.
 pub fn find_ended_field<'a>(changes: &'a [FieldChange], object: &Value) -> Option<&'a FieldChange> {
     let has_ended = |change: &&FieldChange| {
         let now = value_at(&change.path, object);
         revert_change(change, now, &mut false).as_ref() == now && !is_left_behind(change, object, object)
     };
     let mut effective = changes.iter().filter(|change| !is_unchanged(change));
-    // The API server chooses the addresses and ports of a Service, so some fields may never have had the values in the journal.
-    if object["kind"] == "Service" && !effective.clone().all(|change| has_ended(&change)) {
-        return None;
-    }
-    effective.find(has_ended)
+    let is_complete_end = effective.clone().all(|change| has_ended(&change));
+    effective.find(|change| is_complete_end || !is_set_by_cluster(change, object) && has_ended(change))
+}
+
+/// Returns whether a field can lose the value of the fault without any action of a user. Controllers add their annotations again, and the API
+/// server chooses the addresses and ports of a Service.
+fn is_set_by_cluster(FieldChange { path, after, .. }: &FieldChange, object: &Value) -> bool {
+    const OF_SERVICE: [&str; 4] = ["/spec/ports", "/spec/clusterIP", "/spec/ipFamil", "/spec/healthCheckNodePort"];
+    after.is_none() && path.starts_with("/metadata/annotations")
+        || object["kind"] == "Service" && OF_SERVICE.iter().any(|prefix| path.starts_with(prefix))
 }
 
 /// Returns whether another client has removed a field that the fault has set. The client may be replacing the map or the list item with the
@@ -487,7 +492,7 @@ fn has_fault(before: Option<&Value>, after: Option<&Value>, now: Option<&Value>)
     revert_value(before, after, now, &mut false).as_ref() != now
 }
 
-/// Objects other than [`SHARED_MAPS`] whose fields are independent. Those of a probe or a selector, for example, are not.
+/// Objects other than [`SHARED_MAPS`] whose fields are independent. In contrast, the fields of a probe depend on each other.
 const SETTINGS: [&str; 4] = ["resources", "limits", "requests", "securityContext"];
 
 fn revert_change(change: &FieldChange, now: Option<&Value>, overwritten: &mut bool) -> Option<Value> {

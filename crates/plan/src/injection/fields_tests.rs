@@ -562,3 +562,11 @@ fn field_that_client_has_reverted_is_found_while_others_have_fault() {
         assert_eq!(find_ended_field(&changes, &object("bad", b)).map(|field| field.path.as_str()), expected);
     }
 }
+
+#[test]
+fn annotation_that_controller_adds_again_does_not_end_fault() {
+    let object = |annotations: Value| json!({"metadata": {"annotations": annotations}});
+    let changes = differences(&object(json!({"revision": "1"})), &object(json!({"chaos": "yes"})), &all_paths());
+    assert_eq!(find_ended_field(&changes, &object(json!({"revision": "1", "chaos": "yes"}))), None);
+    assert!(find_ended_field(&changes, &object(json!({"revision": "1"}))).is_some());
+}

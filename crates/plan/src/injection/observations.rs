@@ -42,9 +42,12 @@ pub enum EntryObservation {
     Injected {
         /// Time since which the fault exists.
         at: DateTime<Utc>,
-        /// UID of the object that the fault has created, if any.
-        created_uid: Option<String>,
         message: String,
+    },
+    /// The fault has created its object. The fault may not be active yet.
+    Created {
+        uid: String,
+        state: Box<Self>,
     },
     /// The target is being deleted, which can't be reverted, but it is still running.
     Terminating {
@@ -98,21 +101,31 @@ pub enum EntryObservation {
 }
 
 impl EntryObservation {
+    /// Returns the state of the fault, without the UID of a created object.
+    pub fn state(&self) -> &Self {
+        if let Self::Created { state, .. } = self { state } else { self }
+    }
+
     /// Shortens the message, which can quote a hostile server. The observations of all targets are in memory together.
     #[must_use]
     pub fn shorten(mut self) -> Self {
-        let (Self::Injected { message, .. }
-        | Self::Terminating { message, .. }
-        | Self::Ended { message, .. }
-        | Self::NotInjected { message, .. }
-        | Self::Failed { message, .. }
-        | Self::Reverted { message }
-        | Self::TargetModified { message }
-        | Self::TargetDeleted { message }
-        | Self::Irreversible { message }
-        | Self::ClusterChanged { message }
-        | Self::Refused { message }
-        | Self::Retrying { message }) = &mut self;
+        let message = match &mut self {
+            Self::Created { uid, state } => {
+                return Self::Created { uid: uid.clone(), state: Box::new(state.as_ref().clone().shorten()) };
+            }
+            Self::Injected { message, .. }
+            | Self::Terminating { message, .. }
+            | Self::Ended { message, .. }
+            | Self::NotInjected { message, .. }
+            | Self::Failed { message, .. }
+            | Self::Reverted { message }
+            | Self::TargetModified { message }
+            | Self::TargetDeleted { message }
+            | Self::Irreversible { message }
+            | Self::ClusterChanged { message }
+            | Self::Refused { message }
+            | Self::Retrying { message } => message,
+        };
         *message = text::cut(message, MAX_OBSERVED_MESSAGE);
         self
     }
@@ -142,7 +155,7 @@ pub struct InjectionObservations {
     pub cluster_id: String,
     /// States of journal entries by index.
     pub entries: BTreeMap<usize, EntryObservation>,
-    /// Whether this reconcile has performed [`InjectionEffect::CheckFault`] after the deadline. An active fault has no state in `entries`.
+    /// Whether this reconcile has performed [`InjectionEffect::CheckFault`] after the deadline or an abort. An active fault has no state in `entries`.
     pub has_checked_fault: bool,
     /// Whether this reconcile has performed [`InjectionEffect::CheckEffect`] after that.
     pub has_checked_effect: bool,

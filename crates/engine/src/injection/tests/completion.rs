@@ -118,8 +118,7 @@ fn terminating_target_has_its_grace_period_to_stop() {
 /// The result of the deletion is lost if another client changes the injection at the same time.
 #[test]
 fn pod_that_was_killed_just_before_the_end_counts_as_injected() {
-    let injected =
-        |world: &World| EntryObservation::Injected { at: world.now, created_uid: None, message: String::new() };
+    let injected = |world: &World| EntryObservation::Injected { at: world.now, message: String::new() };
     let not_injected = |_: &World| EntryObservation::NotInjected { reason: "Aborted".into(), message: "alive".into() };
     let lost = |_: &World| EntryObservation::Retrying { message: "no response".into() };
     for (observe, expected) in [
@@ -143,8 +142,8 @@ fn pod_that_was_killed_just_before_the_end_counts_as_injected() {
 fn deleted_injection_gives_up_toxiproxy_that_does_not_respond() {
     let mut world = World::new(&json!({"duration": "1h"})).in_phase(InjectionPhase::Injected);
     world.injection.status.as_mut().unwrap().journal[0].revert = RevertAction::Toxic(ToxicRef::default());
-    let observations = entry(EntryObservation::Retrying { message: "no response".into() });
-    world.injection.spec.abort = true;
+    let mut observations = entry(EntryObservation::Retrying { message: "no response".into() });
+    (world.injection.spec.abort, observations.has_checked_fault) = (true, true);
     let reverting = world.decide(&observations).status;
     assert_eq!(reverting.phase, InjectionPhase::Reverting);
     world.injection.status = Some(reverting);
@@ -206,9 +205,7 @@ fn failure_on_one_target_reverts_all() {
         let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injecting);
         world.injection.status.as_mut().unwrap().journal = journal_entries(&["a", "b"]);
         let mut observations = InjectionObservations::default();
-        observations
-            .entries
-            .insert(0, EntryObservation::Injected { at: world.now, created_uid: None, message: String::new() });
+        observations.entries.insert(0, EntryObservation::Injected { at: world.now, message: String::new() });
         observations.entries.insert(1, second);
         let InjectionDecision { status, effects, .. } = world.decide(&observations);
         assert_eq!((status.phase, status.termination_reason.as_str()), (InjectionPhase::Reverting, ending));
@@ -238,7 +235,7 @@ fn fault_observed_late_does_not_time_out() {
     let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injecting);
     let at = world.now + TimeDelta::seconds(55);
     world.advance_time(TimeDelta::seconds(61));
-    let observations = entry(EntryObservation::Injected { at, created_uid: None, message: String::new() });
+    let observations = entry(EntryObservation::Injected { at, message: String::new() });
     let InjectionDecision { status, wake_at, .. } = world.decide(&observations);
     assert_eq!((status.phase, status.injected_at), (InjectionPhase::Injected, Some(at)));
     assert_eq!((status.deadline, wake_at), (Some(at + TimeDelta::seconds(10)), Some(at + TimeDelta::seconds(10))));

@@ -273,6 +273,9 @@ impl World {
                     has_changed |= observations.entries.insert(index, observation.clone()) != Some(observation);
                 }
                 InjectionEffect::CheckFault(index) => {
+                    if self.injection.spec.abort {
+                        has_changed |= !std::mem::replace(&mut observations.has_checked_fault, true);
+                    }
                     if let Some(observation) = self.check(index) {
                         has_changed |= observations.entries.insert(index, observation.clone()) != Some(observation);
                     }
@@ -336,7 +339,7 @@ impl World {
             return Some(superseded);
         }
         if self.value == "bad" {
-            return Some(EntryObservation::Injected { at: self.now, created_uid: None, message: String::new() });
+            return Some(EntryObservation::Injected { at: self.now, message: String::new() });
         }
         if self.value != before {
             return Some(superseded);
@@ -353,7 +356,7 @@ impl World {
         self.value = "bad".into();
         self.injected_uid = self.uid;
         self.changed_by_other_client = false;
-        Some(EntryObservation::Injected { at: self.now, created_uid: None, message: String::new() })
+        Some(EntryObservation::Injected { at: self.now, message: String::new() })
     }
 
     fn check(&self, index: usize) -> Option<EntryObservation> {
