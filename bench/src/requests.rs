@@ -78,5 +78,6 @@ async fn requests_per_cycle(
     let (from, to) =
         (records.get(WARM_UP).context("missing record")?, records.get(CYCLES - 1).context("missing record")?);
     let per_cycle = |(key, count): (String, u64)| (key, rounded(number(count) / number(CYCLES - 1 - WARM_UP)));
-    Ok(to.since(from).into_iter().map(per_cycle).collect())
+    // The operator requests the version at a fixed interval, not for a cycle.
+    Ok(to.since(from).into_iter().filter(|(key, _)| key != "get /version").map(per_cycle).collect())
 }
