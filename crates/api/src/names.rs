@@ -225,7 +225,7 @@ pub mod reason {
         pub const REVERT_FAILED: &str = "RevertFailed";
         /// A fault can't be reverted, so it remains on its target. The message says why.
         pub const LEFT_BEHIND: &str = "LeftBehind";
-        /// Another client changed the target before the fault was injected, or reverted the fault before its deadline.
+        /// Another client changed the target before the fault was injected, or reverted any part of the fault before its deadline.
         pub const TARGET_MODIFIED: &str = "TargetModified";
 
         /// The API server or an admission webhook does not respond, or is overloaded.

@@ -242,16 +242,15 @@ pub(super) async fn revert(
             {
                 continue;
             }
-            if let Some(FieldChange { path, .. }) =
-                find_left_behind(fields, unreverted.as_ref().unwrap_or(&object), &object)
-            {
+            let unreverted = unreverted.as_ref().unwrap_or(&object);
+            if let Some(FieldChange { path, .. }) = find_left_behind(fields, unreverted, &object) {
                 let message = format!(
                     "another client renamed or changed a list item of {path}; restore its previous value yourself"
                 );
                 return EntryObservation::Irreversible { message };
             }
-            let had_ended = !has_patched && entry.state == EntryState::Injected;
-            if had_ended && let Some(field) = fields.iter().find(|field| is_removed(field, &object)) {
+            let was_injected = entry.state == EntryState::Injected;
+            if was_injected && let Some(field) = fields.iter().find(|field| is_removed(field, unreverted)) {
                 let message = format!("another client removed {} of {}", field.path, entry.target.title());
                 return EntryObservation::Ended { by_client: true, message };
             }
@@ -263,7 +262,7 @@ pub(super) async fn revert(
                     reason: reason::NOT_INJECTED.into(),
                     message: "the fault was never injected".into(),
                 },
-                None if had_ended => {
+                None if was_injected && !has_patched => {
                     EntryObservation::TargetModified { message: "the previous values were already restored".into() }
                 }
                 None => EntryObservation::Reverted { message: String::new() },

@@ -34,7 +34,9 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifes
     match target.get().await {
         Ok(Some(object)) if uid(&object) != entry.target.uid && is_created_by_injection(&object) => {
             EntryObservation::Retrying {
-                message: format!("another injection has created {title} and not deleted it yet"),
+                message: format!(
+                    "another injection has created {title}; if that injection no longer exists, delete the object"
+                ),
             }
         }
         Ok(Some(object)) if uid(&object) != entry.target.uid => {
