@@ -75,7 +75,7 @@ pub(super) fn all(history: &History) -> Vec<Effect<'_>> {
     let mut effects = Vec::new();
     for request in writes(history) {
         let effect = |kind: EffectKind, revision| {
-            let owner = owner(&injections, &kind, request);
+            let owner = owner(history, &injections, &kind, request);
             Effect { request, kind, revision, owner }
         };
         if request.path.starts_with("/proxies") {
@@ -156,7 +156,12 @@ fn deletion_revision(objects: &BTreeMap<&str, Vec<&Version>>, uid: &str) -> Opti
     objects.get(uid)?.iter().find(|version| is_deleted(version)).map(|version| version.revision())
 }
 
-fn owner(injections: &[Injection<'_>], kind: &EffectKind, request: &Request) -> Option<(usize, usize)> {
+fn owner(
+    history: &History,
+    injections: &[Injection<'_>],
+    kind: &EffectKind,
+    request: &Request,
+) -> Option<(usize, usize)> {
     let matches = |entry: &Entry<'_>, injection: &Injection<'_>| match kind {
         EffectKind::Field(uid, path) => {
             let value = request.response.pointer(path);
@@ -174,10 +179,16 @@ fn owner(injections: &[Injection<'_>], kind: &EffectKind, request: &Request) -> 
             revert["proxy"] == proxy.as_str() && text(&revert["toxic"]["name"]) == toxic
         }
     };
-    injections.iter().enumerate().find_map(|(index, injection)| {
+    let mut owners = injections.iter().enumerate().filter_map(|(index, injection)| {
         let entry_index = injection.journal().iter().position(|entry| matches(entry, injection))?;
         Some((index, entry_index))
-    })
+    });
+    // Several injections can inject the same fault, one after the other.
+    let was_active = |(index, entry_index): &(usize, usize)| {
+        let stored = stored_before(history, &injections[*index], request.at);
+        stored.is_some_and(|version| entries(version).get(*entry_index).is_some_and(|entry| !entry.is_final()))
+    };
+    owners.clone().find(was_active).or_else(|| owners.next())
 }
 
 pub(super) fn check(history: &History, violations: &mut Vec<Violation>) {
