@@ -315,3 +315,15 @@ fn revert_does_not_copy_value_for_each_path_that_leads_to_it() {
     let now = json!({"a": (0..6).fold(json!([1, "a".repeat(1 << 20)]), |inner, _| json!([{"name": "x", "k": inner}]))});
     assert_eq!(bounded("paths to one value", || revert_operations(&fields, &now).len()), 1);
 }
+
+/// Each operation renames the list item, so that the path of the next one leads to it as well.
+#[test]
+fn revert_does_not_test_one_long_value_for_each_operation() {
+    let renames = (0..500).map(|number| (format!("name=q{number:03}"), json!({"name": format!("q{:03}", number + 1)})));
+    let (before, after) = (json!({"l": renames.collect::<Value>()}), json!({"l": {"name=q000": {"name": "q000"}}}));
+    let fields = patched_fields(&json!({"l": 1}), false, &before, &after).unwrap();
+    let now = json!({"l": [{"name": "q000", "x": "a".repeat(1 << 20)}]});
+    let operations = revert_operations(&fields, &now);
+    assert_eq!(operations.len(), 501);
+    assert!(bounded("tests of one value", || guard_operations(&fields, &operations, &now).is_none()));
+}

@@ -7,6 +7,7 @@ use std::{
 
 use chrono::{DateTime, Utc};
 use kube::Client;
+use serde_json::{Value, json};
 
 use super::{InjectionError, helper::HelperSettings};
 use soak_api::{
@@ -34,6 +35,8 @@ pub const MAX_DECISION_AGE: Duration = Duration::from_secs(4);
 pub(super) const TOO_SLOW: &str = "the API server responds too slowly to inject the fault safely; trying again";
 /// Maximum size of a journal as JSON. The journal is part of a status, so it must be small (S11).
 const MAX_JOURNAL_BYTES: usize = 256 * 1_024;
+/// Maximum nesting of a journal. The operator can't read a status with more than 120 levels.
+const MAX_JOURNAL_DEPTH: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InjectionIdentity {
@@ -142,7 +145,21 @@ impl InjectionLimits {
                 format!("the journal is too large ({bytes} bytes); select fewer objects or smaller fields"),
             ));
         }
+        if depth(&json!(journal)) > MAX_JOURNAL_DEPTH {
+            return Err(InjectionError::permanent(
+                reason::DENIED_BY_POLICY,
+                format!("the journal would have more than {MAX_JOURNAL_DEPTH} levels; select fields with less nesting"),
+            ));
+        }
         Ok(())
+    }
+}
+
+fn depth(value: &Value) -> usize {
+    match value {
+        Value::Object(fields) => 1 + fields.values().map(depth).max().unwrap_or(0),
+        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
+        _ => 0,
     }
 }
 

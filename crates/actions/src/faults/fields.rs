@@ -151,7 +151,7 @@ pub(super) async fn inject(
             Ok(TargetLookup::Missing(message)) => return not_injected(reason::TARGET_MODIFIED, message),
             Err(failure) => return read_failure(failure),
         };
-        if !revert_operations(fields, &object).is_empty() {
+        if !run_blocking(|| revert_operations(fields, &object)).is_empty() {
             return injected(String::new());
         }
         if let Some(field) = fields.iter().find(|field| field_state(field, &object) == FieldState::Other) {
@@ -204,7 +204,7 @@ pub(super) async fn check(
         TargetLookup::Object(_, object) => object,
     };
     let field = run_blocking(|| find_ended_field(fields, &object))?;
-    let verb = if is_overwritten(field, &object) { "changed" } else { "reverted" };
+    let verb = if run_blocking(|| is_overwritten(field, &object)) { "changed" } else { "reverted" };
     let message = format!("another client {verb} {} of {}", field.path, entry.target.title());
     Some(EntryObservation::Ended { by_client: true, message })
 }
@@ -226,7 +226,7 @@ pub(super) async fn revert(
             Ok(TargetLookup::Missing(message)) => return EntryObservation::TargetDeleted { message },
             Err(failure) => return revert_failure(ctx, &entry.target, &failure).await,
         };
-        let operations = revert_operations(fields, &object);
+        let operations = run_blocking(|| revert_operations(fields, &object));
         let hash = Some(hasher.hash_one(&operations));
         // If another client has replaced an object of the fault, such as a probe, the API server sets its defaults again.
         let has_only_defaults = hash == accepted_hash && is_adopted(fields, &object);
@@ -254,7 +254,7 @@ pub(super) async fn revert(
                 let message = format!("another client removed {} of {}", field.path, entry.target.title());
                 return EntryObservation::Ended { by_client: true, message };
             }
-            return match fields.iter().find(|field| is_overwritten(field, &object)) {
+            return match run_blocking(|| fields.iter().find(|field| is_overwritten(field, &object))) {
                 Some(field) => EntryObservation::TargetModified {
                     message: format!("{} was changed by another client and keeps its value", field.path),
                 },

@@ -560,6 +560,17 @@ mod tests {
         assert!(check(8).is_ok() && check(30).is_err());
     }
 
+    /// The operator could not read the status, and would never revert the fault.
+    #[test]
+    fn deeply_nested_journal_is_rejected() {
+        let check = |depth: usize| {
+            let manifest = (0..depth).fold(serde_json::json!(1), |inner, _| serde_json::json!([inner]));
+            let revert = RevertAction::Restore { manifest };
+            InjectionLimits::check_size(&[JournalEntry { revert, ..JournalEntry::default() }])
+        };
+        assert!(check(90).is_ok() && check(118).is_err());
+    }
+
     #[test]
     fn target_with_long_uid_is_rejected() {
         let target = ObjectRef { uid: "u".repeat(150_000), ..ObjectRef::default() };

@@ -76,6 +76,8 @@ const MAX_PATH_BYTES: usize = 4 << 20;
 const MAX_PATH: usize = 4_096;
 /// Maximum number of values in a list that the revert merges with the changes of another client. The merge takes quadratic time.
 const MAX_MERGED_VALUES: usize = 2_000;
+/// Maximum length of all values that a revert tests, in bytes.
+const MAX_GUARD_BYTES: usize = 256 << 10;
 
 /// Returns the fields for the journal of a patch fault, from the states of the object before and after the patch.
 ///
@@ -616,7 +618,10 @@ fn revert_keyed_items<'a>(
         before.iter().enumerate().filter(|(_, old)| find(now, old).is_none() && find_changed(old).is_none())
     {
         match find(after, old) {
-            None => restore_item(&mut items, before, index, |item, other| item[key] == other[key]),
+            None => {
+                let at = former_position(&items, before, index, |item, other| item[key] == other[key]);
+                items.insert(at, before[index].clone());
+            }
             // The client has removed an item that the fault had changed.
             Some(new) => *overwritten |= new != old,
         }
@@ -709,8 +714,10 @@ fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: 
     }
     items = remove_added(items);
     for (index, old) in removed {
-        while is_missing(&items, old) {
-            restore_item(&mut items, before, index, |item, other| item == other);
+        let missing = count(before, old).saturating_sub(count(&items, old));
+        if missing > 0 {
+            let at = former_position(&items, before, index, |item, other| item == other);
+            items.splice(at..at, std::iter::repeat_n(old.clone(), missing));
         }
     }
     items
@@ -782,13 +789,11 @@ fn has_replaced_option(removed: &[(usize, &Value)], before: &[Value], now: &[Val
         || removed.iter().any(|(_, old)| new_items.iter().any(|new| is_same_option(new, old)))
 }
 
-/// Inserts an item of `before` again, next to its former neighbors that still exist.
-fn restore_item(items: &mut Vec<Value>, before: &[Value], index: usize, is_same: impl Fn(&Value, &Value) -> bool) {
+/// Returns where to insert an item of `before` again: next to its former neighbors that still exist.
+fn former_position(items: &[Value], before: &[Value], index: usize, is_same: impl Fn(&Value, &Value) -> bool) -> usize {
     let position = |neighbor: &Value| items.iter().position(|item| is_same(item, neighbor));
     let previous = before[..index].iter().rev().find_map(position).map(|at| at + 1);
-    let at =
-        previous.or_else(|| before[index + 1..].iter().find_map(position)).unwrap_or_else(|| index.min(items.len()));
-    items.insert(at, before[index].clone());
+    previous.or_else(|| before[index + 1..].iter().find_map(position)).unwrap_or_else(|| index.min(items.len()))
 }
 
 /// Returns the items of a list that another list doesn't contain as often, with their indexes.
@@ -825,12 +830,18 @@ fn has_unique_keys(items: &[Value], key: &str) -> bool {
 }
 
 /// Returns the `test` operations of a JSON patch that fail if another client changes a field that `operations` of [`revert_operations`]
-/// change. Returns `None` if a field is absent, because a patch can't test that.
+/// change. Returns `None` if a field is absent, because a patch can't test that, or if the values are too long.
 pub fn guard_operations(changes: &[FieldChange], operations: &[Value], object: &Value) -> Option<Vec<Value>> {
-    let test = |path: &str| Some(json!({"op": "test", "path": path, "value": object.pointer(path)?}));
+    let mut bytes = 0;
+    let test = |path: Option<&str>| {
+        // A hostile server can make all operations refer to one long value.
+        let value = object.pointer(path?)?;
+        bytes += value.to_string().len();
+        (bytes <= MAX_GUARD_BYTES).then(|| json!({"op": "test", "path": path, "value": value}))
+    };
     let items: BTreeSet<_> = changes.iter().flat_map(|change| item_name_pointers(&change.path, object)).collect();
     let fields = operations.iter().map(|operation| (operation["op"] != "add").then(|| operation["path"].as_str())?);
-    items.iter().map(|path| test(path)).chain(fields.map(|path| test(path?))).collect()
+    items.iter().map(|path| Some(path.as_str())).chain(fields).map(test).collect()
 }
 
 /// Returns pointers to the names of all list items on a path.
