@@ -160,6 +160,11 @@ impl ImpersonatingClients {
         Self { impersonate: false, ..Self::new(limited) }
     }
 
+    /// Returns whether the clients impersonate service accounts, which they do only on the operator's own cluster.
+    pub(super) const fn impersonates(&self) -> bool {
+        self.impersonate
+    }
+
     /// Returns the client without impersonation.
     pub fn operator(&self) -> &Client {
         &self.base

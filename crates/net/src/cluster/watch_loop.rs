@@ -20,6 +20,7 @@ use super::{
     confirm::Confirmation,
     error::{ApiFailure, Class, classify, classify_status},
 };
+use crate::pages::PAGE_SIZE;
 use soak_api::limits;
 
 /// Maximum duration of a watch request. If a connection is dead, the watch is restarted 5 s later.
@@ -42,6 +43,8 @@ pub(super) struct WatchSelector {
     /// Whether the API server sends each object of the initial list as an event. A large object then doesn't hide the
     /// others. The API server of the operator's own cluster supports this.
     pub(super) streamed: bool,
+    /// Number of objects in a page of a list. Defaults to [`PAGE_SIZE`]. Pages become smaller if they are too large to be read.
+    pub(super) page_size: Option<u32>,
 }
 
 /// Returns the backoff for watches of the operator's own resources. The default of kube is up to a minute, which would delay reverts.
@@ -66,9 +69,9 @@ pub(super) async fn watch_objects<K>(
 ) where
     K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    let WatchSelector { labels, fields, streamed } = selection;
+    let WatchSelector { labels, fields, streamed, page_size } = selection;
     let config = watcher::Config { label_selector: labels, field_selector: fields, ..watcher::Config::default() };
-    let mut config = config.timeout(WATCH_TIMEOUT_SECONDS).page_size(crate::pages::PAGE_SIZE);
+    let mut config = config.timeout(WATCH_TIMEOUT_SECONDS).page_size(page_size.unwrap_or(PAGE_SIZE));
     if streamed {
         config = config.streaming_lists();
     }
