@@ -4,7 +4,7 @@ mod connections;
 mod task;
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -65,8 +65,8 @@ struct Inner {
     attempt: u32,
     validation_started_at: Option<Instant>,
     validation: Option<(ValidationKey, Validation)>,
-    /// Boxed, because a map allocates space for eleven entries, and most runs have only one.
-    steps: BTreeMap<StepKey, Box<StepCache>>,
+    /// Boxed, because a map allocates space for four entries, and most runs have only one.
+    steps: HashMap<StepKey, Box<StepCache>>,
     record: Option<((SectionKind, u32), RecordObservation)>,
     summary: RecordObservation,
     mutex: MutexObservation,
@@ -362,6 +362,7 @@ impl RunCache {
     pub fn record_result(&self, task: &Task, result: TaskResult) {
         let mut inner = self.inner.lock();
         inner.running_tasks.remove(task);
+        inner.running_tasks.shrink_to_fit();
         let longest = if matches!(result, TaskResult::Pending(_)) { MAX_CHECK_INTERVAL } else { BACKOFF.longest };
         let (output, retry) = match result {
             TaskResult::Done => (None, false),

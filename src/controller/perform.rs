@@ -7,13 +7,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures::{FutureExt, future::join_all};
+use futures::FutureExt;
 use kube::{
     Api, ResourceExt,
     api::{DeleteParams, Preconditions},
     runtime::reflector::ObjectRef,
 };
-use tokio::{task::JoinHandle, time::timeout};
+use tokio::{sync::oneshot, time::timeout_at};
 use tracing::{Instrument, debug, info_span, warn};
 
 use super::{
@@ -61,8 +61,8 @@ impl TaskContext {
     }
 }
 
-/// Starts the tasks that are not running yet, and waits for them for a short time. Returns whether tasks were started
-/// and all of them have finished. The tasks keep `memory` as long as the run and the plan.
+/// Starts the tasks that are not running yet, and waits for them for a short time. Returns whether a task has finished in
+/// this time. The caller must then decide again, because only later tasks request a reconcile. The tasks keep `memory` as long as the run and the plan.
 pub async fn perform(
     ctx: &Arc<ControllerContext>,
     plan: &PlanResult,
@@ -72,7 +72,7 @@ pub async fn perform(
     cache: &Arc<RunCache>,
     effects: Vec<Effect>,
 ) -> bool {
-    let mut started: Vec<JoinHandle<()>> = Vec::new();
+    let mut awaited = Vec::new();
     let scope = Arc::new(OnceLock::new());
     for effect in effects {
         let Some(task) = task_for(&effect, run, cache) else { continue };
@@ -86,8 +86,13 @@ pub async fn perform(
             written_at,
             scope: scope.clone(),
         });
+        let (finish, finished) = oneshot::channel();
         // A run never waits for the receiver of its notifications.
-        let is_awaited = !matches!(task, Task::Notify(_));
+        if matches!(task, Task::Notify(_)) {
+            drop(finished);
+        } else {
+            awaited.push(finished);
+        }
         let (ctx, run, memory, cache) = (ctx.clone(), run.clone(), memory.clone(), cache.clone());
         let span = task_span(&run, &effect);
         let namespace = run.metadata.namespace.clone().unwrap_or_default();
@@ -106,18 +111,25 @@ pub async fn perform(
                 () = ctx.caches.wait_until_removed(run.metadata.uid.as_deref().unwrap_or_default(), &cache) => return,
             };
             cache.record_result(&task, outcome);
-            ctx.wakeups.add(ObjectRef::from_obj(&*run));
+            if finish.send(()).is_err() {
+                ctx.wakeups.add(ObjectRef::from_obj(&*run));
+            }
             drop(memory);
         };
-        let handle = tokio::spawn(fair::run_for_namespace(namespace, work.instrument(span)));
-        if is_awaited {
-            started.push(handle);
-        }
+        tokio::spawn(fair::run_for_namespace(namespace, work.instrument(span)));
     }
-    if started.is_empty() {
-        return false;
+    let (deadline, mut has_result) = (tokio::time::Instant::now() + WAIT_TIMEOUT, false);
+    for mut finished in awaited {
+        has_result |= match timeout_at(deadline, &mut finished).await {
+            Ok(result) => result.is_ok(),
+            Err(_) => {
+                // The task can finish at this moment.
+                finished.close();
+                finished.try_recv().is_ok()
+            }
+        };
     }
-    timeout(WAIT_TIMEOUT, join_all(started)).await.is_ok()
+    has_result
 }
 
 /// Returns the task for an effect, or `None` if the effect needs no task.
