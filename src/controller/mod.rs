@@ -41,11 +41,15 @@ mod wakeups;
 mod watch;
 mod write;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use kube::{
-    Client, Resource,
+    Client, Resource, ResourceExt,
     runtime::{
         WatchStreamExt,
         reflector::{self, ObjectRef, Store},
@@ -105,7 +109,6 @@ pub(crate) struct ControllerContext {
     redactors: redaction::Redactors,
     caches: reconcile::Caches<cache::RunCache>,
     events: events::EventRecorder,
-    queue: queue::Queue,
     metrics: Metrics,
     health: Health,
     wakeups: Wakeups<SoakRun>,
@@ -155,7 +158,6 @@ impl Operator {
             redactors: redaction::Redactors::default(),
             caches: reconcile::Caches::default(),
             events: events::EventRecorder::start(&client, settings.instance.clone()),
-            queue: queue::Queue::new(metrics.clone()),
             kubernetes_version: version.git_version.into(),
             client,
             metrics,
@@ -173,13 +175,11 @@ impl Operator {
     pub async fn run(self, shutdown: impl Future<Output = ()> + Send + Sync + 'static) {
         let Self { ctx, injection_wakeups, settings } = self;
         let shutdown = shutdown.shared();
-        let shared = ctx.clone();
         let wakes = ctx
             .wakeups
             .clone()
             .stream()
-            .map(|run| ObjectRef::<CachedRun>::new(&run.name).within(run.namespace.as_deref().unwrap_or_default()))
-            .inspect(move |run| shared.queue.add(run.clone()));
+            .map(|run| ObjectRef::<CachedRun>::new(&run.name).within(run.namespace.as_deref().unwrap_or_default()));
         let specs = cached_run::SpecPool::default();
         let (store, writer) = reflector::store();
         let watched = watch::watch(ctx.client.clone(), settings.namespace.as_deref());
@@ -190,13 +190,12 @@ impl Operator {
         };
         let watched = watched.modify(keep).reflect(writer);
         let owned = schedule::OwnedRuns::default();
-        let (followed, shared, listed) = (owned.clone(), ctx.clone(), store.clone());
+        let (followed, metrics) = (owned.clone(), ctx.metrics.clone());
         let watched = watched.inspect_ok(move |event| {
             followed.handle_event(event);
-            match event {
-                Event::Apply(run) => shared.queue.add(ObjectRef::from_obj(run)),
-                Event::InitDone => listed.state().iter().for_each(|run| shared.queue.add(ObjectRef::from_obj(&**run))),
-                _ => {}
+            // A new run with the same name must not continue the series.
+            if let Event::Delete(run) = event {
+                metrics.remove_run(&run.namespace().unwrap_or_default(), &run.name_any());
             }
         });
         // Each controller has its own task, so that a flood of events for one kind doesn't delay the others.
@@ -235,7 +234,6 @@ fn requeue_active_runs(store: &Store<CachedRun>, ctx: &ControllerContext) {
 /// Updates the readiness and the metrics that cover all runs, and removes the state of deleted runs.
 async fn update_run_gauges(store: Store<CachedRun>, ctx: Arc<ControllerContext>) {
     let mut ticks = tokio::time::interval(GAUGE_INTERVAL);
-    let mut known: BTreeMap<String, (Option<String>, Option<String>)> = BTreeMap::new();
     let mut is_synced = false;
     let mut recoveries = ctx.clusters.operator_cluster().pods.subscribe_to_recoveries();
     loop {
@@ -247,27 +245,18 @@ async fn update_run_gauges(store: Store<CachedRun>, ctx: Arc<ControllerContext>)
         is_synced = is_synced || futures::FutureExt::now_or_never(store.wait_until_ready()).is_some();
         ctx.health.set_ready(CACHES, is_synced && ctx.clusters.operator_cluster().pods.is_synced());
         let mut counts: BTreeMap<&'static str, u64> = RunPhase::ALL.iter().map(|phase| (phase.as_str(), 0)).collect();
-        // A task can recreate the cache of a deleted run. The keys are read before the runs, so that a new run keeps its cache.
+        // A task can recreate the state of a deleted run. The keys are read before the runs, so that a new run keeps its cache.
         let cached: Vec<String> = ctx.caches.0.lock().keys().cloned().collect();
-        let mut current = BTreeMap::new();
-        for run in store.state() {
+        let runs = store.state();
+        for run in &runs {
             *counts.entry(run.phase().as_str()).or_default() += 1;
-            let metadata = run.meta();
-            current
-                .insert(metadata.uid.clone().unwrap_or_default(), (metadata.namespace.clone(), metadata.name.clone()));
         }
         ctx.metrics.set_runs(&counts);
-        ctx.queue.retain(|run| store.get(run).is_some());
         if is_synced {
-            for (uid, (namespace, name)) in &known {
-                if !current.contains_key(uid) {
-                    ctx.metrics
-                        .remove_run(namespace.as_deref().unwrap_or_default(), name.as_deref().unwrap_or_default());
-                }
-            }
-            cached.iter().filter(|uid| !current.contains_key(*uid)).for_each(|uid| ctx.caches.remove(uid));
-            ctx.mutex_waiters.retain(|uid| current.contains_key(uid));
-            known = current;
+            let uids: HashSet<_> = runs.iter().filter_map(|run| run.meta().uid.as_deref()).collect();
+            cached.iter().filter(|uid| !uids.contains(uid.as_str())).for_each(|uid| ctx.caches.remove(uid));
+            ctx.mutex_waiters.retain(|uid| uids.contains(uid));
+            ctx.metrics.retain_runs(|namespace, name| store.get(&ObjectRef::new(name).within(namespace)).is_some());
         }
     }
 }

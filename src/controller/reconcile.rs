@@ -10,13 +10,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures::{FutureExt, Stream, StreamExt, TryStreamExt, future};
+use futures::{FutureExt, Stream, TryStreamExt, stream};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{
     Api, Resource,
     runtime::{
-        Controller,
-        controller::Action,
         reflector::{ObjectRef, Store},
         watcher::{self, Event},
     },
@@ -28,6 +26,7 @@ use super::{
     ControllerContext,
     backoff::Backoff,
     cached_content::{self, CachedObject},
+    queue::{self, Action, Requests},
     watch::changed_objects,
 };
 use crate::telemetry::{ErrorClass, StatusWrite};
@@ -182,13 +181,9 @@ pub(super) async fn run<R: Reconciler>(
 ) {
     let (this, known) = (reconciler.clone(), store.clone());
     let watched = watched.inspect_ok(move |event| remove_caches(this.caches(), event, &known));
-    Controller::for_stream(changed_objects(watched, R::Object::plural(&())), store.clone())
-        .reconcile_on(wakeups)
-        .graceful_shutdown_on(shutdown)
-        .run(reconcile, handle_error, Arc::new(Driver { reconciler, store }))
-        // `handle_error` logs errors of reconciles, and `changed_objects` logs errors of the watch.
-        .for_each(|_| future::ready(()))
-        .await;
+    let driver = Arc::new(Driver { reconciler, store });
+    let requested = stream::select(changed_objects(watched), wakeups);
+    queue::run(requested, shutdown, |object, requests| driver.clone().handle(object, requests)).await;
 }
 
 /// Removes the caches of deleted objects. All controllers wait for this function, so its duration must not depend on the
@@ -209,53 +204,76 @@ fn remove_caches<K: Resource<DynamicType = ()> + Clone + 'static, C: Default>(
     }
 }
 
-async fn reconcile<R: Reconciler>(object: Arc<R::Object>, driver: Arc<Driver<R>>) -> Result<Action, ReconcileError> {
-    let Driver { reconciler, store } = &*driver;
-    let Some((turn, object)) = wait_for_turn(&**reconciler, store, object).await? else {
-        return Ok(Action::await_change());
-    };
-    let cache = reconciler.caches().get(object.meta().uid.as_deref().unwrap_or_default());
-    let failures: &ReconcileFailures = (*cache).as_ref();
-    if let Some(rest) = failures.remaining_backoff(object.meta()) {
-        return Ok(Action::requeue(rest));
-    }
-    let loaded = cached_content::load(&reconciler.controller().client, object).await.map_err(ReconcileError::Api)?;
-    let Some(object) = loaded else { return Ok(Action::await_change()) };
-    let work = async {
-        match reconciler.reconcile(&object, &cache).await {
-            Ok(action) => {
-                failures.clear();
-                Ok(action)
-            }
-            Err(ReconcileError::Conflict) => reload_after_conflict(&**reconciler, object.meta(), &cache).await,
+impl<R: Reconciler> Driver<R> {
+    /// Reconciles an object if it exists, and returns when to do it again.
+    async fn handle(self: Arc<Self>, reference: ObjectRef<R::Object>, requests: Requests) -> Action {
+        let Some(mut object) = self.store.get(&reference) else { return Action::AwaitChange };
+        let result = match self.wait_for_turn(&mut object, &requests).await {
+            // Boxed, because thousands of tasks can wait for their turn.
+            Ok(Some(turn)) => Box::pin(self.reconcile(object.clone(), turn)).await,
+            Ok(None) => Ok(Action::AwaitChange),
             Err(error) => Err(error),
-        }
-    };
-    tokio::select! {
-        result = run_guarded(reconciler.controller(), turn.namespace.clone(), work) => result,
-        // Tenants can remove finalizers. A deleted object no longer counts towards their limits, so it must not keep memory.
-        () = wait_until_deleted(store, &*object) => Ok(Action::await_change()),
-    }
-}
-
-/// Waits for a turn. Returns it with the latest version of the object, or `None` if the object was deleted.
-async fn wait_for_turn<R: Reconciler>(
-    reconciler: &R,
-    store: &Store<R::Object>,
-    mut object: Arc<R::Object>,
-) -> Result<Option<(Turn, Arc<R::Object>)>, ReconcileError> {
-    loop {
-        let turn = tokio::select! {
-            biased;
-            turn = reconciler.acquire_turn(&object) => turn?,
-            () = wait_until_deleted(store, &*object) => return Ok(None),
         };
-        let Some(latest) = store.get(&ObjectRef::from_obj(&*object)) else { return Ok(None) };
-        // The turn has memory only for the spec with which it was requested.
-        if (&latest.meta().uid, latest.meta().generation) == (&object.meta().uid, object.meta().generation) {
-            return Ok(Some((turn, latest)));
+        result.unwrap_or_else(|error| self.handle_error(object.meta(), &error))
+    }
+
+    /// Waits for a turn, and replaces the object with its latest version. Returns `None` if the object was deleted.
+    async fn wait_for_turn(
+        &self,
+        object: &mut Arc<R::Object>,
+        requests: &Requests,
+    ) -> Result<Option<Turn>, ReconcileError> {
+        loop {
+            let turn = tokio::select! {
+                biased;
+                turn = self.reconciler.acquire_turn(object) => turn?,
+                () = wait_until_deleted(&self.store, &**object) => return Ok(None),
+            };
+            requests.clear();
+            let Some(latest) = self.store.get(&ObjectRef::from_obj(&**object)) else { return Ok(None) };
+            let earlier = std::mem::replace(object, latest);
+            // The turn has memory only for the spec with which it was requested.
+            if (&earlier.meta().uid, earlier.meta().generation) == (&object.meta().uid, object.meta().generation) {
+                return Ok(Some(turn));
+            }
         }
-        object = latest;
+    }
+
+    async fn reconcile(&self, object: Arc<R::Object>, turn: Turn) -> Result<Action, ReconcileError> {
+        let Self { reconciler, store } = self;
+        let cache = reconciler.caches().get(object.meta().uid.as_deref().unwrap_or_default());
+        let failures: &ReconcileFailures = (*cache).as_ref();
+        if let Some(rest) = failures.remaining_backoff(object.meta()) {
+            return Ok(Action::Requeue(rest));
+        }
+        let loaded = cached_content::load(&reconciler.controller().client, object).await;
+        let Some(object) = loaded.map_err(ReconcileError::Api)? else { return Ok(Action::AwaitChange) };
+        let work = async {
+            match reconciler.reconcile(&object, &cache).await {
+                Ok(action) => {
+                    failures.clear();
+                    Ok(action)
+                }
+                Err(ReconcileError::Conflict) => reload_after_conflict(&**reconciler, object.meta(), &cache).await,
+                Err(error) => Err(error),
+            }
+        };
+        tokio::select! {
+            result = run_guarded(reconciler.controller(), turn.namespace.clone(), work) => result,
+            // Tenants can remove finalizers. A deleted object no longer counts towards their limits, so it must not keep memory.
+            () = wait_until_deleted(store, &*object) => Ok(Action::AwaitChange),
+        }
+    }
+
+    fn handle_error(&self, metadata: &ObjectMeta, error: &ReconcileError) -> Action {
+        let ObjectMeta { namespace, name, uid, .. } = metadata;
+        let cache = self.reconciler.caches().get(uid.as_deref().unwrap_or_default());
+        R::record_error(&cache);
+        self.reconciler.controller().metrics.record_reconcile_error(error.class());
+        let pause = (*cache).as_ref().record_error(metadata, R::BACKOFF);
+        let kind = R::Object::kind(&());
+        warn!(namespace, %kind, name, %error, pause_seconds = pause.as_secs_f64(), "reconcile failed");
+        Action::Requeue(pause)
     }
 }
 
@@ -280,22 +298,10 @@ async fn reload_after_conflict<R: Reconciler>(
     let api: Api<R::Object> = Api::namespaced(ctx.client.clone(), metadata.namespace.as_deref().unwrap_or_default());
     let stored = api.get_opt(metadata.name.as_deref().unwrap_or_default()).await.map_err(api_error)?;
     let Some(stored) = stored.filter(|stored| stored.meta().uid == metadata.uid) else {
-        return Ok(Action::await_change());
+        return Ok(Action::AwaitChange);
     };
     R::record_conflict(cache, stored);
-    Ok(Action::requeue(cache.as_ref().record_conflict()))
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "kube defines the signature")]
-fn handle_error<R: Reconciler>(object: Arc<R::Object>, error: &ReconcileError, driver: Arc<Driver<R>>) -> Action {
-    let ObjectMeta { namespace, name, uid, .. } = object.meta();
-    let cache = driver.reconciler.caches().get(uid.as_deref().unwrap_or_default());
-    R::record_error(&cache);
-    driver.reconciler.controller().metrics.record_reconcile_error(error.class());
-    let pause = (*cache).as_ref().record_error(object.meta(), R::BACKOFF);
-    let kind = R::Object::kind(&());
-    warn!(namespace, %kind, name, %error, pause_seconds = pause.as_secs_f64(), "reconcile failed");
-    Action::requeue(pause)
+    Ok(Action::Requeue(cache.as_ref().record_conflict()))
 }
 
 /// Reason why a reconcile failed.
@@ -372,7 +378,7 @@ pub(super) fn report_invalid<K: Resource<DynamicType = ()>>(
     let note = ObjectEvent { type_: ObjectEventType::Warning, reason: event::INVALID_SPEC.into(), message };
     ctx.events.record(object.object_ref(&()), note);
     ctx.metrics.record_reconcile_error(ErrorClass::Terminal);
-    Action::await_change()
+    Action::AwaitChange
 }
 
 /// Returns the result of a status write for the metrics.
@@ -483,10 +489,12 @@ mod tests {
         };
         let (store, mut writer) = kube::runtime::reflector::store();
         writer.apply_watcher_event(&Event::Apply(run(2)));
-        let (_only_turn, latest) = wait_for_turn(&controller, &store, Arc::new(run(1))).await.unwrap().unwrap();
-        assert_eq!(latest.meta().generation, Some(2));
+        let driver = Driver { reconciler: Arc::new(controller), store };
+        let (mut object, requests) = (Arc::new(run(1)), Requests::default());
+        let _only_turn = driver.wait_for_turn(&mut object, &requests).await.unwrap().unwrap();
+        assert_eq!(object.meta().generation, Some(2));
         writer.apply_watcher_event(&Event::Delete(run(2)));
-        let waiting = timeout(TIMEOUT / 2, wait_for_turn(&controller, &store, latest)).await;
+        let waiting = timeout(TIMEOUT / 2, driver.wait_for_turn(&mut object, &requests)).await;
         assert!(matches!(waiting, Ok(Ok(None))), "the reconcile keeps the deleted object");
     }
 

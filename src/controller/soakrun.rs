@@ -8,10 +8,7 @@ use std::{
 
 use chrono::{SubsecRound, Utc};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::{
-    Resource, ResourceExt,
-    runtime::{controller::Action, reflector::ObjectRef},
-};
+use kube::{Resource, ResourceExt};
 use tracing::{Instrument, info, info_span, warn};
 
 use super::{
@@ -21,6 +18,7 @@ use super::{
     cached_run::CachedRun,
     observe, perform,
     plans::PlanResult,
+    queue::Action,
     reconcile::{self, Caches, ReconcileError, Reconciler, Turn, api_error, write_result},
     run_metrics, streams,
     template::{self, ResolveError},
@@ -81,11 +79,12 @@ impl Reconciler for RunController {
 
     async fn acquire_turn(&self, run: &CachedRun) -> Result<Turn, ReconcileError> {
         let share = share_of(run.meta());
+        let queued = self.ctx.metrics.count_queued_run();
         let permit = self.permits.acquire(&share).await;
         let memory = memory::acquire_more(&share, run.parsed_size().min(MAX_TREE)).await;
-        self.ctx.queue.remove(&ObjectRef::from_obj(run));
+        drop(queued);
         if let Err(error) = &memory {
-            report_waiting(&self.ctx, run, error).await;
+            Box::pin(report_waiting(&self.ctx, run, error)).await;
         }
         let namespace = run.meta().namespace.clone().unwrap_or_default();
         Ok(Turn { namespace, _permits: vec![permit, memory?] })
@@ -269,14 +268,14 @@ impl RunReconciler<'_> {
             has_changed |= perform::perform(ctx, plan, run, memory, self.written_at, self.cache, effects).await;
             if !has_changed {
                 if self.has_no_stored_status() && self.cache.is_validating(VALIDATION_DELAY) {
-                    return Ok(Action::requeue(VALIDATION_DELAY));
+                    return Ok(Action::Requeue(VALIDATION_DELAY));
                 }
                 self.store_status().await?;
                 return Ok(requeue(self.ctx, &self.run, self.cache, wake_at));
             }
         }
         self.store_status().await?;
-        Ok(Action::requeue(Duration::ZERO))
+        Ok(Action::Requeue(Duration::ZERO))
     }
 
     /// Returns whether the API server has no status of the run yet.
@@ -387,8 +386,8 @@ fn requeue(ctx: &ControllerContext, run: &SoakRun, cache: &RunCache, wake_at: Op
     let by_time = by_time.map(clock::until);
     let next = by_time.into_iter().chain(cache.next_retry()).min();
     match next {
-        None if finished => Action::await_change(),
-        next => Action::requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))),
+        None if finished => Action::AwaitChange,
+        next => Action::Requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))),
     }
 }
 
@@ -396,7 +395,7 @@ fn requeue(ctx: &ControllerContext, run: &SoakRun, cache: &RunCache, wake_at: Op
 pub fn forget_run(ctx: &ControllerContext, run: &SoakRun) -> Action {
     ctx.caches.remove(&run.uid().unwrap_or_default());
     ctx.metrics.remove_run(&run.namespace().unwrap_or_default(), &run.name_any());
-    Action::await_change()
+    Action::AwaitChange
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use chrono::SubsecRound;
 use futures::stream;
 use kube::{
     Resource,
-    runtime::{WatchStreamExt, controller::Action, reflector},
+    runtime::{WatchStreamExt, reflector},
 };
 
 use super::{
@@ -14,6 +14,7 @@ use super::{
     backoff::Backoff,
     cached_content,
     cached_object::Cached,
+    queue::Action,
     reconcile::{self, Caches, ReconcileError, ReconcileFailures, Reconciler, Turn},
     watch, write,
 };
@@ -80,10 +81,10 @@ impl Reconciler for TemplateController {
 async fn store_status(ctx: &ControllerContext, template: &SoakTemplate) -> Result<Action, ReconcileError> {
     let status = Some(template::status(template, clock::now().trunc_subsecs(3)));
     if template.metadata.deletion_timestamp.is_some() || status == template.status {
-        return Ok(Action::await_change());
+        return Ok(Action::AwaitChange);
     }
     let written = write::replace_status(&ctx.client, &SoakTemplate { status, ..template.clone() }).await;
     ctx.metrics.record_status_write(reconcile::write_result(&written));
     written.map_err(reconcile::api_error)?;
-    Ok(Action::await_change())
+    Ok(Action::AwaitChange)
 }

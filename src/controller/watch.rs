@@ -1,13 +1,14 @@
 //! Watches of the operator's own resources.
 
-use std::{borrow::Cow, fmt::Debug};
+use std::fmt::Debug;
 
 use futures::{Stream, StreamExt, stream};
 use k8s_openapi::NamespaceResourceScope;
 use kube::{
-    Api, Client, Resource,
+    Api, Client, Resource, ResourceExt,
     runtime::{
         WatchStreamExt,
+        reflector::ObjectRef,
         watcher::{self, Event, watcher},
     },
 };
@@ -42,37 +43,33 @@ where
     }
 }
 
-/// Returns the created and changed objects of a watch whose events already update a store.
+/// Returns the names of the created and changed objects of a watch whose events already update a store. Logs errors.
 ///
 /// Objects of a list are returned when the list is complete, because the store replaces its content only then. With
 /// `applied_objects` of kube, a reconcile could read the outdated content and would not be repeated.
-///
-/// Errors are logged here and not returned. After an error, the controller of kube would delay all reconciles for up to
-/// a minute, and the watch already has its own backoff.
-pub(super) fn changed_objects<K>(
+pub(super) fn changed_objects<K: Resource<DynamicType = ()>>(
     events: impl Stream<Item = watcher::Result<Event<K>>>,
-    name: Cow<'static, str>,
-) -> impl Stream<Item = watcher::Result<K>> {
+) -> impl Stream<Item = ObjectRef<K>> {
+    let name = |object: K| ObjectRef::new(&object.name_any()).within(&object.namespace().unwrap_or_default());
     let mut listed = Vec::new();
     events.flat_map(move |event| {
-        let changed = match event {
+        stream::iter(match event {
             Ok(Event::Init) => {
                 listed.clear();
                 Vec::new()
             }
             Ok(Event::InitApply(object)) => {
-                listed.push(object);
+                listed.push(name(object));
                 Vec::new()
             }
             Ok(Event::InitDone) => std::mem::take(&mut listed),
-            Ok(Event::Apply(object)) => vec![object],
+            Ok(Event::Apply(object)) => vec![name(object)],
             Ok(Event::Delete(_)) => Vec::new(),
             Err(error) => {
-                warn!(watch = %name, %error, "watch failed; restarting it");
+                warn!(watch = %K::plural(&()), %error, "watch failed; restarting it");
                 Vec::new()
             }
-        };
-        stream::iter(changed).map(Ok)
+        })
     })
 }
 
@@ -81,32 +78,34 @@ mod tests {
     use futures::{FutureExt, channel::mpsc};
 
     use super::*;
+    use soak_api::{SoakRun, SoakRunSpec};
 
     #[test]
     fn listed_objects_are_emitted_when_list_is_complete() {
         let (events, watch) = mpsc::unbounded();
-        let mut stream = Box::pin(changed_objects(watch, "letters".into()));
+        let mut stream = Box::pin(changed_objects(watch));
         let mut now = || {
             let mut all = Vec::new();
             while let Some(Some(object)) = stream.next().now_or_never() {
-                all.push(object.unwrap());
+                all.push(object.name);
             }
             all
         };
-        let send = |event: Event<&'static str>| events.unbounded_send(Ok(event)).unwrap();
+        let run = |name| SoakRun::new(name, SoakRunSpec::default());
+        let send = |event| events.unbounded_send(Ok(event)).unwrap();
         send(Event::Init);
-        send(Event::InitApply("half"));
+        send(Event::InitApply(run("half")));
         send(Event::Init);
-        send(Event::InitApply("a"));
-        send(Event::InitApply("b"));
+        send(Event::InitApply(run("a")));
+        send(Event::InitApply(run("b")));
         assert!(now().is_empty(), "the list is incomplete");
         send(Event::InitDone);
         assert_eq!(now(), ["a", "b"]);
-        send(Event::Apply("a"));
-        send(Event::Delete("b"));
+        send(Event::Apply(run("a")));
+        send(Event::Delete(run("b")));
         assert_eq!(now(), ["a"]);
         events.unbounded_send(Err(watcher::Error::NoResourceVersion)).unwrap();
-        send(Event::Apply("b"));
+        send(Event::Apply(run("b")));
         assert_eq!(now(), ["b"], "an error doesn't end the stream");
     }
 }

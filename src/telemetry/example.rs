@@ -32,7 +32,6 @@ impl Metrics {
         metrics.record_step_failure("pod", "Timeout");
         metrics.observe_reconcile(Duration::from_millis(3));
         metrics.record_reconcile_error(ErrorClass::Conflict);
-        metrics.set_queue_depth(7);
         metrics.record_status_write(StatusWrite::Ok);
         metrics.record_watch_restart("pods");
         metrics.set_active_injections(2);

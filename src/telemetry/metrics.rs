@@ -294,9 +294,16 @@ impl Metrics {
         self.reconcile_errors.with_label_values(&[class.as_str()]).inc();
     }
 
-    /// Sets the number of queued runs.
-    pub fn set_queue_depth(&self, depth: usize) {
-        self.queue_depth.set(i64::try_from(depth).unwrap_or(i64::MAX));
+    /// Counts a run as queued until the result is dropped.
+    pub fn count_queued_run(&self) -> impl Drop + use<> {
+        struct Queued(IntGauge);
+        impl Drop for Queued {
+            fn drop(&mut self) {
+                self.0.dec();
+            }
+        }
+        self.queue_depth.inc();
+        Queued(self.queue_depth.clone())
     }
 
     /// Counts a status write.
@@ -322,6 +329,11 @@ impl Metrics {
     /// Removes all series of a run after its deletion.
     pub fn remove_run(&self, namespace: &str, run: &str) {
         self.run_series.remove(namespace, run);
+    }
+
+    /// Removes the series of the runs for which `exists` returns false. Its arguments are the namespace and the name.
+    pub fn retain_runs(&self, exists: impl Fn(&str, &str) -> bool) {
+        self.run_series.retain(exists);
     }
 
     /// Replaces the metrics of a schedule.

@@ -91,7 +91,6 @@ fn all_metrics_are_exported() {
     assert_eq!(value(&found, "soak_reconcile_duration_seconds_count", &[]), Some(1.0));
     assert_eq!(value(&found, "soak_reconcile_errors_total", &[("class", "conflict")]), Some(1.0));
     assert_eq!(value(&found, "soak_reconcile_errors_total", &[("class", "panic")]), Some(0.0));
-    assert_eq!(value(&found, "soak_reconcile_queue_depth", &[]), Some(7.0));
     assert_eq!(value(&found, "soak_status_writes_total", &[("result", "ok")]), Some(1.0));
     assert_eq!(value(&found, "soak_watch_restarts_total", &[("kind", "pods")]), Some(1.0));
     assert_eq!(value(&found, "soak_dropped_metric_updates_total", &[]), Some(0.0));
@@ -265,4 +264,12 @@ fn schedule_has_series_until_deletion() {
     assert_eq!(value(&found, "soak_dropped_metric_updates_total", &[]), Some(1.0));
     metrics.retain_schedules(|_, name| name != "nightly");
     assert_eq!(value(&parse(&metrics.render().unwrap()), "soak_schedule_active_runs", &nightly), None);
+}
+
+#[test]
+fn queue_depth_is_number_of_waiting_runs() {
+    let metrics = Metrics::new("test");
+    let (_waiting, started) = (metrics.count_queued_run(), metrics.count_queued_run());
+    drop(started);
+    assert!(metrics.render().unwrap().contains("\nsoak_reconcile_queue_depth 1\n"));
 }

@@ -156,6 +156,10 @@ impl RunSeries {
         self.lock().remove(&(namespace.to_owned(), run.to_owned()));
     }
 
+    pub(super) fn retain(&self, exists: impl Fn(&str, &str) -> bool) {
+        self.lock().retain(|(namespace, run), _| exists(namespace, run));
+    }
+
     pub(super) fn update(&self, namespace: &str, run: &str, update: &Update<'_>) -> Result<(), LimitExceeded> {
         let mut runs = self.lock();
         let (series, _) = match runs.entry((namespace.to_owned(), run.to_owned())) {

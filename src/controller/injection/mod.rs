@@ -17,7 +17,6 @@ use kube::{
     Api, Resource, ResourceExt,
     runtime::{
         WatchStreamExt,
-        controller::Action,
         reflector::{self, ObjectRef, Store},
     },
 };
@@ -29,6 +28,7 @@ use super::{
     cached_content,
     cached_object::Cached,
     kill_switch::KillSwitch,
+    queue::Action,
     reconcile::{self, Caches, ReconcileError, Reconciler, Turn},
     wakeups::Wakeups,
     watch, write,
@@ -252,11 +252,11 @@ impl InjectionReconciler<'_> {
                 }
                 PerformResult::Deleted => {
                     self.ctx.caches.remove(&self.injection.uid().unwrap_or_default());
-                    return Ok(Action::await_change());
+                    return Ok(Action::AwaitChange);
                 }
             }
         }
-        Ok(Action::requeue(Duration::ZERO))
+        Ok(Action::Requeue(Duration::ZERO))
     }
 
     fn seed(&self) -> String {
@@ -331,8 +331,8 @@ impl InjectionReconciler<'_> {
         let by_health =
             matches!(observations.recovery, RecoveryState::Unhealthy { .. }).then_some(HEALTH_CHECK_INTERVAL);
         match by_time.into_iter().chain(self.cache.next_retry()).chain(by_health).min() {
-            None if finished => Action::await_change(),
-            next => Action::requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))),
+            None if finished => Action::AwaitChange,
+            next => Action::Requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))),
         }
     }
 }

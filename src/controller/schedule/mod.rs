@@ -17,7 +17,6 @@ use kube::{
     Api, Resource, ResourceExt,
     runtime::{
         WatchStreamExt,
-        controller::Action,
         reflector::{self, ObjectRef},
         watcher::Event,
     },
@@ -30,6 +29,7 @@ use super::{
     cached_content,
     cached_object::Cached,
     cached_run::CachedRun,
+    queue::Action,
     reconcile::{self, Caches, ReconcileError, Reconciler, Turn},
     watch, write,
 };
@@ -142,10 +142,10 @@ struct ScheduleReconciler<'a> {
 impl ScheduleReconciler<'_> {
     async fn reconcile(mut self) -> Result<Action, ReconcileError> {
         if self.schedule.metadata.deletion_timestamp.is_some() {
-            return Ok(Action::await_change());
+            return Ok(Action::AwaitChange);
         }
         if !self.ctx.owned_runs.is_complete() {
-            return Ok(Action::requeue(SYNC_POLL_INTERVAL));
+            return Ok(Action::Requeue(SYNC_POLL_INTERVAL));
         }
         self.cache.reset_if_changed(self.schedule.metadata.generation.unwrap_or(0), self.status().observed_generation);
         self.find_missing_runs().await?;
@@ -160,10 +160,10 @@ impl ScheduleReconciler<'_> {
             if !self.perform(effects, &observation).await? {
                 let by_time = wake_at.map(clock::until);
                 let next = by_time.into_iter().chain(self.cache.next_retry()).min();
-                return Ok(Action::requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))));
+                return Ok(Action::Requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))));
             }
         }
-        Ok(Action::requeue(Duration::ZERO))
+        Ok(Action::Requeue(Duration::ZERO))
     }
 
     fn update_metrics(&self) {
