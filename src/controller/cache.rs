@@ -416,12 +416,13 @@ impl RunCache {
     }
 
     /// Returns the time until the next retry of a task or the next check of a step attempt without observations.
-    pub fn next_retry(&self) -> Option<Duration> {
+    /// Those that were already due at `decided_at` don't count, because the decision has considered them.
+    pub fn next_retry(&self, decided_at: Instant) -> Option<Duration> {
         let inner = self.inner.lock();
-        let now = Instant::now();
         let unknown = inner.steps.values().filter_map(|step| step.unknown_since);
         let checks = unknown.flat_map(|since| [since + UNKNOWN_CHECK_DELAY, since + UNKNOWN_GRACE_PERIOD]);
-        inner.failed_tasks.due().chain(checks).filter(|at| *at > now).map(|at| at - now).min()
+        let next = inner.failed_tasks.due().chain(checks).filter(|at| *at > decided_at).min()?;
+        Some(next.saturating_duration_since(Instant::now()))
     }
 }
 
@@ -499,9 +500,17 @@ mod tests {
         assert!(!cache.try_start(&Task::Summary));
         cache.record_result(&Task::Summary, TaskResult::Retry);
         assert!(!cache.try_start(&Task::Summary), "the task is in backoff");
-        assert!(cache.next_retry().is_some());
+        assert!(cache.next_retry(Instant::now()).is_some());
         cache.record_result(&Task::Summary, TaskResult::Done);
         assert!(cache.try_start(&Task::Summary));
+    }
+
+    #[test]
+    fn backoff_that_ends_during_reconcile_causes_next_one() {
+        let (cache, decided_at) = (RunCache::default(), Instant::now().checked_sub(Duration::from_secs(1)).unwrap());
+        cache.inner.lock().failed_tasks.record(Task::Summary, Backoff { first: Duration::ZERO, ..BACKOFF });
+        assert_eq!(cache.next_retry(decided_at), Some(Duration::ZERO));
+        assert_eq!(cache.next_retry(Instant::now()), None, "the engine no longer requests the task");
     }
 
     #[test]
@@ -541,7 +550,7 @@ mod tests {
         let key = StepKey { run_attempt: 1, section: SectionKind::Cycle, cycle: 1, phase, step, attempt: 1 };
         assert!(cache.update_unknown_duration(&key, true) < UNKNOWN_GRACE_PERIOD);
         assert!(
-            cache.next_retry().is_some_and(|next| next <= UNKNOWN_CHECK_DELAY),
+            cache.next_retry(Instant::now()).is_some_and(|next| next <= UNKNOWN_CHECK_DELAY),
             "nothing else requests a reconcile"
         );
         let since = Instant::now().checked_sub(UNKNOWN_GRACE_PERIOD);

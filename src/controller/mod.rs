@@ -190,13 +190,10 @@ impl Operator {
         };
         let watched = watched.modify(keep).reflect(writer);
         let owned = schedule::OwnedRuns::default();
-        let (followed, metrics) = (owned.clone(), ctx.metrics.clone());
+        let (followed, metrics, known) = (owned.clone(), ctx.metrics.clone(), store.clone());
         let watched = watched.inspect_ok(move |event| {
             followed.handle_event(event);
-            // A new run with the same name must not continue the series.
-            if let Event::Delete(run) = event {
-                metrics.remove_run(&run.namespace().unwrap_or_default(), &run.name_any());
-            }
+            remove_deleted_series(&metrics, event, &known);
         });
         // Each controller has its own task, so that a flood of events for one kind doesn't delay the others.
         let mut controllers = JoinSet::new();
@@ -214,6 +211,17 @@ impl Operator {
         heartbeat.abort();
         info!("all reconciles have finished");
     }
+}
+
+/// Removes the metrics of a deleted run, so that a new run with the same name doesn't continue them.
+fn remove_deleted_series(metrics: &Metrics, event: &Event<CachedRun>, store: &Store<CachedRun>) {
+    let deleted = match event {
+        Event::Delete(run) => run,
+        // The run was replaced while the watch was interrupted.
+        Event::InitApply(run) if store.get(&ObjectRef::from_obj(run)).is_some_and(|old| old.uid() != run.uid()) => run,
+        _ => return,
+    };
+    metrics.remove_run(&deleted.namespace().unwrap_or_default(), &deleted.name_any());
 }
 
 /// Waits for the memory of a spec. A spec that is too large isn't parsed, but its text may be read.

@@ -62,7 +62,8 @@ impl TaskContext {
 }
 
 /// Starts the tasks that are not running yet, and waits for them for a short time. Returns whether a task has finished in
-/// this time. The caller must then decide again, because only later tasks request a reconcile. The tasks keep `memory` as long as the run and the plan.
+/// this time. If so, the caller must decide again, because a task requests a reconcile only if it finishes after the wait.
+/// The tasks keep `memory` as long as the run and the plan.
 pub async fn perform(
     ctx: &Arc<ControllerContext>,
     plan: &PlanResult,
@@ -123,7 +124,7 @@ pub async fn perform(
         has_result |= match timeout_at(deadline, &mut finished).await {
             Ok(result) => result.is_ok(),
             Err(_) => {
-                // The task can finish at this moment.
+                // The task may have finished just after the timeout. After `close`, it requests a reconcile instead.
                 finished.close();
                 finished.try_recv().is_ok()
             }

@@ -1,7 +1,7 @@
 //! Work queue of a controller. It starts one task for each object that needs a reconcile.
 //!
-//! The `Controller` of kube polls all unfinished reconciles whenever one of them finishes. Here, thousands of them can wait for the share
-//! of their namespace, so that the time for a restart would grow with the square of the number of objects.
+//! The `Controller` of kube polls all unfinished reconciles whenever one of them finishes. Thousands of reconciles can wait for the share
+//! of their namespace, so a restart would take quadratic time.
 
 use std::{
     collections::HashMap,
@@ -33,14 +33,14 @@ pub enum Action {
 pub struct Requests(Arc<AtomicBool>);
 
 impl Requests {
-    /// Drops the requests, because the reconcile has not read any state yet.
+    /// Drops the requests. Call this only before the reconcile reads any state.
     pub fn clear(&self) {
         self.0.store(false, Ordering::SeqCst);
     }
 }
 
-/// Calls `reconcile` for each requested object. Different objects are reconciled at the same time, but one object never is. When `shutdown`
-/// completes, waits for the reconciles that have started.
+/// Calls `reconcile` for each requested object. Reconciles of different objects run concurrently. Each object has at most one reconcile
+/// at a time. When `shutdown` completes, waits for the reconciles that have started.
 pub async fn run<K, F>(
     requested: impl Stream<Item = K>,
     shutdown: impl Future<Output = ()>,

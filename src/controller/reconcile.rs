@@ -205,7 +205,7 @@ fn remove_caches<K: Resource<DynamicType = ()> + Clone + 'static, C: Default>(
 }
 
 impl<R: Reconciler> Driver<R> {
-    /// Reconciles an object if it exists, and returns when to do it again.
+    /// Reconciles an object if it exists. Returns the time of the next reconcile.
     async fn handle(self: Arc<Self>, reference: ObjectRef<R::Object>, requests: Requests) -> Action {
         let Some(mut object) = self.store.get(&reference) else { return Action::AwaitChange };
         let result = match self.wait_for_turn(&mut object, &requests).await {

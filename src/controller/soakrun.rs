@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chrono::{SubsecRound, Utc};
+use chrono::{DateTime, SubsecRound, Utc};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Resource, ResourceExt};
 use tracing::{Instrument, info, info_span, warn};
@@ -228,6 +228,7 @@ impl RunReconciler<'_> {
             if self.stored_spec.is_some() && soak_engine::run_attempt(&self.run) != attempt {
                 break;
             }
+            let decided_at = Instant::now();
             let observations = Observations {
                 spec_changed: self.spec_changed,
                 ..observe::observe(self.ctx, &self.plan, &self.run, self.cache)
@@ -271,11 +272,22 @@ impl RunReconciler<'_> {
                     return Ok(Action::Requeue(VALIDATION_DELAY));
                 }
                 self.store_status().await?;
-                return Ok(requeue(self.ctx, &self.run, self.cache, wake_at));
+                return Ok(self.requeue(wake_at, decided_at));
             }
         }
         self.store_status().await?;
         Ok(Action::Requeue(Duration::ZERO))
+    }
+
+    /// Returns the time of the next reconcile.
+    fn requeue(&self, wake_at: Option<DateTime<Utc>>, decided_at: Instant) -> Action {
+        let Self { ctx, run, cache, .. } = self;
+        let finished = run.status.as_ref().is_some_and(|status| status.phase.is_final());
+        let by_time = wake_at.into_iter().chain(observe::next_pending_deadline(ctx, cache, run)).min();
+        match by_time.map(clock::until).into_iter().chain(cache.next_retry(decided_at)).min() {
+            None if finished => Action::AwaitChange,
+            next => Action::Requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))),
+        }
     }
 
     /// Returns whether the API server has no status of the run yet.
@@ -378,17 +390,6 @@ fn finalizer_change(effects: &[Effect]) -> Option<bool> {
         Effect::RemoveFinalizer => Some(false),
         _ => None,
     })
-}
-
-fn requeue(ctx: &ControllerContext, run: &SoakRun, cache: &RunCache, wake_at: Option<chrono::DateTime<Utc>>) -> Action {
-    let finished = run.status.as_ref().is_some_and(|status| status.phase.is_final());
-    let by_time = wake_at.into_iter().chain(observe::next_pending_deadline(ctx, cache, run)).min();
-    let by_time = by_time.map(clock::until);
-    let next = by_time.into_iter().chain(cache.next_retry()).min();
-    match next {
-        None if finished => Action::AwaitChange,
-        next => Action::Requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))),
-    }
 }
 
 /// Removes the cached state of a deleted run.

@@ -294,7 +294,7 @@ impl Metrics {
         self.reconcile_errors.with_label_values(&[class.as_str()]).inc();
     }
 
-    /// Counts a run as queued until the result is dropped.
+    /// Counts a run as queued until the returned guard is dropped.
     pub fn count_queued_run(&self) -> impl Drop + use<> {
         struct Queued(IntGauge);
         impl Drop for Queued {

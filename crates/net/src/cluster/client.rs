@@ -160,7 +160,7 @@ impl ImpersonatingClients {
         Self { impersonate: false, ..Self::new(limited) }
     }
 
-    /// Returns whether the clients impersonate service accounts, which they do only on the operator's own cluster.
+    /// Returns whether the clients impersonate service accounts, which they do only on the operator's cluster.
     pub(super) const fn impersonates(&self) -> bool {
         self.impersonate
     }

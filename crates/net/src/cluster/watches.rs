@@ -36,8 +36,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of watches on all clusters together. Each watch needs a connection.
 const MAX_WATCHES: usize = 1_024;
-/// Number of objects in a page of a list from the operator's own cluster. After a restart, steps wait until all pages are read.
-const OWN_PAGE_SIZE: u32 = 128;
+/// Number of objects in a page of a list from the operator's cluster. After a restart, steps wait until all pages are read.
+const OPERATOR_CLUSTER_PAGE_SIZE: u32 = 128;
 
 static WATCH_PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_WATCHES));
 
@@ -143,7 +143,7 @@ impl Watches {
             let (sink, wake, on_failure) = (state.clone(), self.inner.wake.clone(), self.inner.on_failure.clone());
             let api = kind.api(client, namespace);
             let types = TypeMeta { api_version: kind.resource.api_version.clone(), kind: kind.resource.kind.clone() };
-            let page_size = self.inner.clients.impersonates().then_some(OWN_PAGE_SIZE);
+            let page_size = self.inner.clients.impersonates().then_some(OPERATOR_CLUSTER_PAGE_SIZE);
             let work = async move {
                 loop {
                     let followed = watch_objects(api.clone(), WatchSelector { page_size, ..WatchSelector::default() }, |event| {
