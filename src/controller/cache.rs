@@ -78,7 +78,7 @@ struct Inner {
     redactor: Option<(Instant, Redactor)>,
     running_tasks: HashSet<Task>,
     failed_tasks: FailedTasks<Task>,
-    monitors: Option<Monitors>,
+    monitors: Option<Box<Monitors>>,
     resolved_spec: Option<(u32, Arc<SoakRunSpec>, CacheMemory)>,
 }
 
@@ -219,16 +219,14 @@ impl RunCache {
         self.inner.lock().resolved_spec = None;
     }
 
-    /// Returns the observations of the monitors. `start` starts the monitors if they don't run, and `update` sets
-    /// their clusters. See [`Monitors::observations`].
+    /// Returns the observations of the monitors, after `update` has started them or set their clusters. See [`Monitors::observations`].
     pub fn observe_monitors(
         &self,
         recorded: &BTreeMap<String, DateTime<Utc>>,
-        start: impl FnOnce() -> Monitors,
-        update: impl FnOnce(&Monitors),
+        update: impl FnOnce(&mut Monitors),
     ) -> BTreeMap<String, MonitorObservation> {
         let mut inner = self.inner.lock();
-        let monitors = inner.monitors.get_or_insert_with(start);
+        let monitors = inner.monitors.get_or_insert_default();
         update(monitors);
         monitors.observations(recorded)
     }

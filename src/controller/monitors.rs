@@ -15,7 +15,7 @@ use soak_api::{
     status::{SectionStatus, SoakRunStatus},
 };
 use soak_engine::monitor::{self, bucket_width, was_firing_during};
-use soak_net::cluster::connections::RunClusters;
+use soak_net::{cluster::connections::RunClusters, memory::CacheMemory};
 use soak_plan::{
     Plan,
     monitor::{MonitorObservation, MonitorPlan, PodSeries},
@@ -43,11 +43,18 @@ pub fn observe(
     let recorded: BTreeMap<String, DateTime<Utc>> =
         monitor_statuses(status).filter_map(|monitor| Some((monitor.name.clone(), monitor.series_end?))).collect();
     let find_cluster = |monitor: &MonitorPlan| monitor_cluster(monitor, status, clusters);
-    let mut observations = cache.observe_monitors(
-        &recorded,
-        || Monitors::start(&plan.monitors, &monitor_context(ctx, plan, run, status.attempt, started_at), find_cluster),
-        |monitors| monitors.update_clusters(&plan.monitors, find_cluster),
-    );
+    let mut observations = cache.observe_monitors(&recorded, |monitors| {
+        if monitors.is_running() {
+            return monitors.update_clusters(&plan.monitors, find_cluster);
+        }
+        let context = monitor_context(ctx, plan, run, status.attempt, started_at);
+        let mut memory = CacheMemory::for_namespace(&context.namespace);
+        match memory.resize(plan.monitor_memory) {
+            Ok(()) => *monitors = Monitors::start(&plan.monitors, &context, find_cluster).with_memory(memory),
+            // The next reconcile tries it again.
+            Err(error) => monitors.set_error(&plan.monitors, &error.to_string()),
+        }
+    });
     // The reason why a monitor failed can quote a response of a server.
     let redactor = cache.redactor(Duration::MAX).unwrap_or_default();
     for (_, message) in observations.values_mut().filter_map(|observation| observation.error.as_mut()) {
@@ -160,4 +167,44 @@ fn bucket_records(series: &Series) -> Vec<BucketRecord> {
     let record =
         |bucket: &Bucket| (bucket.index.saturating_mul(width), bucket.count, bucket.min, bucket.mean, bucket.max);
     series.buckets().iter().map(record).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::stream;
+    use serde_json::json;
+
+    use super::*;
+    use crate::controller::test_operator;
+
+    /// Monitors keep their parsed expressions as long as the run is active.
+    #[test]
+    fn monitors_start_only_if_their_namespace_has_memory() {
+        test_operator::run_with_all_memory(async {
+            let endless = |_| std::future::ready(test_operator::watch(Vec::new(), stream::empty()));
+            let ctx = test_operator::start(endless).await.ctx;
+            let when = format!("response.body == '{}'", "a".repeat(4_000));
+            let alerts: Vec<_> = (0..8).map(|number| json!({"name": format!("A{number}"), "when": when})).collect();
+            let spec = json!({
+                "serviceAccountName": "soak", "cycles": 1,
+                "phases": [{"name": "p", "steps": [{"name": "s", "sleep": {"duration": "1h"}}]}],
+                "monitors": [{"name": "m", "http": {"url": "http://192.0.2.1"}, "alerts": alerts}],
+            });
+            let plan = Ok(Arc::new(Plan::parse(&serde_json::from_value(spec.clone()).unwrap()).unwrap()));
+            let status = SoakRunStatus { started_at: Some(Utc::now()), ..SoakRunStatus::default() };
+            let error = |namespace: &str, cache: &RunCache| {
+                let run =
+                    serde_json::from_value(json!({"metadata": {"name": "r", "namespace": namespace}, "spec": spec}));
+                let clusters = cache.connections.clusters(&ctx.clusters);
+                observe(&ctx, &plan, &run.unwrap(), &status, (cache, &clusters)).remove("m")?.error
+            };
+            let caches: [RunCache; 60] = std::array::from_fn(|_| RunCache::default());
+            let started = caches.iter().take_while(|cache| error("attacker", cache).is_none()).count();
+            assert!((1..10).contains(&started), "{started} runs keep 10 MB each");
+            assert!(error("attacker", &caches[started]).unwrap().1.contains("share of the operator's memory"));
+            assert_eq!(error("victim", &RunCache::default()), None);
+            caches[0].stop_monitors();
+            assert_eq!(error("attacker", &caches[started]), None);
+        });
+    }
 }

@@ -121,14 +121,10 @@ pub async fn perform(
     }
     let (deadline, mut has_result) = (tokio::time::Instant::now() + WAIT_TIMEOUT, false);
     for mut finished in awaited {
-        has_result |= match timeout_at(deadline, &mut finished).await {
-            Ok(result) => result.is_ok(),
-            Err(_) => {
-                // The task may have finished just after the timeout. After `close`, it requests a reconcile instead.
-                finished.close();
-                finished.try_recv().is_ok()
-            }
-        };
+        let in_time = timeout_at(deadline, &mut finished).await;
+        // The task may have finished just after the timeout. After `close`, it requests a reconcile instead.
+        finished.close();
+        has_result |= in_time.map_or_else(|_| finished.try_recv().is_ok(), |result| result.is_ok());
     }
     has_result
 }

@@ -52,6 +52,8 @@ const PARAMETER_COPIES: usize = 8;
 const MAX_ERROR_PART: usize = 2_048;
 /// Maximum memory for the samples of a check, in the status and in its monitor.
 const CHECK_BYTES: usize = 48 << 10;
+/// Memory of a running monitor without its spec and its expressions.
+const MONITOR_BYTES: usize = 16 << 10;
 /// Memory of a step in the status, with its outputs and the messages of its previous attempts.
 const STEP_STATUS_BYTES: usize = 6 << 10;
 /// Memory for the small requests and responses of a step that runs at the same time as others. Only large ones are counted separately.
@@ -179,6 +181,8 @@ pub struct Plan {
     pub monitors: Vec<MonitorPlan>,
     /// Upper bound of the memory that the plan and the status of its steps take, in bytes.
     pub memory: usize,
+    /// Memory that the running monitors keep, in bytes.
+    pub monitor_memory: usize,
     cycle_timeout: Duration,
     setup_timeout: Duration,
     cleanup_timeout: Duration,
@@ -243,6 +247,7 @@ impl Plan {
         injections::add(injections, &mut phases, &names)?;
         let coverage = criteria::parse_coverage(criteria, &phases, &mut names)?;
         let cleanup = parse_section(CLEANUP, cleanup, "spec.cleanup", true, &mut names)?;
+        let monitor_memory = estimate_monitor_memory(monitors, &parameters);
         let mut monitors = parse_monitors(monitors, &names)?;
         let criteria = CriteriaPlan::parse(spec, coverage, &phases, &mut monitors)?;
         notifications::check(notifications.as_ref(), &names)?;
@@ -282,6 +287,7 @@ impl Plan {
             cleanup,
             monitors,
             memory,
+            monitor_memory,
             cycle_timeout: cycle_timeout.unwrap_or(DEFAULT_CYCLE_TIMEOUT),
             setup_timeout: setup_timeout.unwrap_or(DEFAULT_SETUP_TIMEOUT),
             cleanup_timeout: cleanup_timeout.unwrap_or(DEFAULT_CLEANUP_TIMEOUT),
@@ -489,6 +495,13 @@ fn parse_monitors(monitors: &[Monitor], names: &references::KnownNames) -> Resul
         names.check_json_references(&source.fields(), &format!("spec.monitors[{index}].{}", source.kind()))?;
     }
     Ok(monitors)
+}
+
+/// Returns the memory that running monitors keep, in bytes.
+fn estimate_monitor_memory(monitors: &[Monitor], parameters: &BTreeMap<String, String>) -> usize {
+    tree_bytes(&serde_json::to_vec(&(monitors, parameters)).unwrap_or_default())
+        + MONITOR_BYTES * monitors.len()
+        + crate::expr::PARSED_FACTOR * references::monitor_expressions(monitors).map(String::len).sum::<usize>()
 }
 
 fn parse_retry(retry: &Retry, path: &str, names: &references::KnownNames) -> Result<RetryPlan, PlanError> {

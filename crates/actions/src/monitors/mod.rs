@@ -31,7 +31,7 @@ use soak_net::{
     clock,
     cluster::{Cluster, client::Account},
     fair::{self, FairSemaphore, NAMESPACE},
-    memory,
+    memory::{self, CacheMemory},
     request::Networks,
 };
 use soak_plan::{
@@ -94,6 +94,7 @@ pub struct Monitors {
     clusters: BTreeMap<String, watch::Sender<MonitorCluster>>,
     requests: BTreeMap<String, watch::Sender<DateTime<Utc>>>,
     tasks: Vec<JoinHandle<()>>,
+    memory: CacheMemory,
 }
 
 impl Monitors {
@@ -119,6 +120,28 @@ impl Monitors {
             this.tasks.push(tokio::spawn(NAMESPACE.scope(ctx.namespace.clone(), work)));
         }
         this
+    }
+
+    /// Keeps memory as long as the monitors run.
+    #[must_use]
+    pub fn with_memory(mut self, memory: CacheMemory) -> Self {
+        self.memory = memory;
+        self
+    }
+
+    /// Returns whether the monitors were started.
+    pub const fn is_running(&self) -> bool {
+        !self.tasks.is_empty()
+    }
+
+    /// Reports in the observations why the monitors can't start.
+    pub fn set_error(&mut self, plans: &[MonitorPlan], message: &str) {
+        let now = clock::now().trunc_subsecs(3);
+        for plan in plans {
+            let mut observation = self.observations.entry(plan.name.clone()).or_default().lock();
+            let observation = observation.get_or_insert_with(|| MonitorObservation::new(plan, now));
+            observation.update(now, Err(MonitorError(message.to_owned())), false);
+        }
     }
 
     /// Requests an evaluation, after which the monitor wakes the run. Further requests have an effect only if their time is later.

@@ -256,11 +256,11 @@ async fn read_response<B: Body<Data = Bytes>>(
     let status = parts.status.as_u16();
     let mut named = Map::new();
     for (name, value) in &parts.headers {
-        let value = String::from_utf8_lossy(value.as_bytes());
+        let value = limits::text(value.as_bytes().to_vec());
         let joined = named
             .get(name.as_str())
             .and_then(Value::as_str)
-            .map_or_else(|| value.to_string(), |earlier| format!("{earlier}, {value}"));
+            .map_or_else(|| value.clone(), |earlier| format!("{earlier}, {value}"));
         named.insert(name.to_string(), json!(joined));
     }
     drop(parts);

@@ -95,9 +95,7 @@ impl<'a> KnownNames<'a> {
             has_item: false,
             expression_bytes: Cell::default(),
         };
-        let of_monitors =
-            spec.monitors.iter().flat_map(|it| it.value.iter().chain(it.alerts.iter().map(|rule| &rule.when)));
-        for source in spec.failure_rules.iter().map(|rule| &rule.when).chain(of_monitors) {
+        for source in spec.failure_rules.iter().map(|rule| &rule.when).chain(monitor_expressions(&spec.monitors)) {
             names.count_expression(source, "spec")?;
         }
         Ok(Self { rules: FailureRules::parse(&spec.failure_rules)?, ..names })
@@ -347,4 +345,9 @@ pub(super) fn check_unique<'n>(path: &str, names: impl Iterator<Item = &'n str>)
         }
     }
     Ok(())
+}
+
+/// Returns the expressions that monitors keep in their parsed form.
+pub(super) fn monitor_expressions(monitors: &[Monitor]) -> impl Iterator<Item = &String> {
+    monitors.iter().flat_map(|it| it.value.iter().chain(it.alerts.iter().map(|rule| &rule.when)))
 }
