@@ -26,7 +26,7 @@ use super::{
 };
 use soak_api::{
     SoakRun, SoakRunSpec,
-    limits::MAX_TREE,
+    limits::{MAX_TREE, tree_bytes},
     names::reason,
     status::{RunPhase, SoakRunStatus},
 };
@@ -140,7 +140,11 @@ async fn reconcile_run(
         Some(run) => run,
         None => match cached.parse() {
             Ok(run) => Arc::new(run),
-            Err(error) => return Ok(reconcile::report_invalid(ctx, cached, &error)),
+            Err(error) => {
+                // No decision will use and remove the results of tasks, which can be large.
+                ctx.caches.remove(&cached.uid().unwrap_or_default());
+                return Ok(reconcile::report_invalid(ctx, cached, &error));
+            }
         },
     };
     let section = run.status.as_ref().and_then(|status| status.current_section.as_ref());
@@ -176,7 +180,9 @@ async fn reconcile_run(
             Err(ResolveError::Api(error)) => return Err(api_error(error)),
             Err(ResolveError::Store(error)) => return Err(ReconcileError::Store(error)),
         };
-        let bytes = plan.as_ref().map_or(0, |plan| 2 * plan.memory);
+        // Without a plan, tasks still keep the parsed spec.
+        let spec_bytes = |_| tree_bytes(&serde_json::to_vec(&run.spec).unwrap_or_default()).min(MAX_TREE);
+        let bytes = 2 * plan.as_ref().map_or_else(spec_bytes, |plan| plan.memory);
         let memory = memory::acquire_more(&share_of(metadata), bytes).await?;
         drop(preparation);
         let reconciler = RunReconciler {
@@ -455,6 +461,31 @@ mod tests {
             deleted["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
             assert!(has_memory(deleted).await, "users can't delete a run");
         });
+    }
+
+    /// Tasks of a run without a plan send notifications and delete pods.
+    #[test]
+    fn run_with_invalid_spec_needs_memory() {
+        test_operator::run_with_all_memory(async {
+            tokio::time::pause();
+            let _used = memory::acquire("invalid", *BUDGET / 2).await;
+            let ctx = test_operator::start(|_| std::future::ready(watch(Vec::new(), stream::empty()))).await.ctx;
+            let mut run = large_run("invalid", 1);
+            run["spec"]["phases"][0]["steps"][0]["when"] = "(".into();
+            let run: CachedRun = serde_json::from_value(run).unwrap();
+            assert!(ctx.plans.get(&run.parse().unwrap()).is_err());
+            let result = reconcile_run(&run, &Arc::default(), &ctx).await;
+            assert!(matches!(result, Err(ReconcileError::Memory(_))), "{result:?}");
+        });
+    }
+
+    #[tokio::test]
+    async fn ignored_run_keeps_no_results_of_tasks() {
+        let ctx = test_operator::start(|_| std::future::ready(watch(Vec::new(), stream::empty()))).await.ctx;
+        let run = json!({"metadata": {"name": "a", "namespace": "n", "uid": "u"}, "spec": {"phases": 1}});
+        let (run, cache) = (serde_json::from_value(run).unwrap(), ctx.caches.get("u"));
+        assert_eq!(reconcile_run(&run, &cache, &ctx).await.unwrap(), Action::AwaitChange);
+        assert_eq!(Arc::strong_count(&cache), 1);
     }
 
     #[test]
