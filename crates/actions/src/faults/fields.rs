@@ -35,6 +35,8 @@ const MAX_ATTEMPTS: usize = 5;
 /// unchanged, so that frequent updates of other fields, such as the status, can't block the revert. If such a request gets no response, it
 /// can take effect only for a limited time, see [`WriteMode::ShortTimeout`].
 const VERSION_CHECKED_ATTEMPTS: usize = 2;
+/// Maximum number of patches for single fields after the API server has refused a whole revert.
+const MAX_SINGLE_PATCHES: usize = 16;
 
 /// Returns the journal entries of a patch. A dry run shows what the patch changes in each object.
 pub(super) async fn entries(
@@ -209,6 +211,35 @@ pub(super) async fn check(
     Some(EntryObservation::Ended { by_client: true, message })
 }
 
+/// Restores the first field whose previous value the API server accepts, so that one refused field doesn't keep the fault in all others.
+/// Fields that the fault has added stay, because a later attempt would conclude that another client has removed them.
+///
+/// # Errors
+///
+/// Returns the first refused path, if any, when no field was restored.
+async fn restore_one_field(
+    target: &ObjectClient,
+    object: &Value,
+    subresource: &str,
+    fields: &[FieldChange],
+) -> Result<(), Option<String>> {
+    let (mut refused, mut patches) = (None, 0);
+    for field in fields.iter().filter(|field| field.before.is_some() && fields.len() > 1) {
+        let operations = run_blocking(|| revert_operations(std::slice::from_ref(field), object));
+        let Some(path) = operations.first().and_then(|it| it["path"].as_str()).map(str::to_owned) else { continue };
+        match patch_if_unchanged(target, object, subresource, version_test(object), operations).await {
+            Ok(()) => return Ok(()),
+            Err(failure) if failure.class == Class::Invalid => refused = refused.or(Some(path)),
+            Err(_) => break,
+        }
+        patches += 1;
+        if patches == MAX_SINGLE_PATCHES {
+            break;
+        }
+    }
+    Err(refused)
+}
+
 pub(super) async fn revert(
     ctx: &FaultContext<'_>,
     entry: &JournalEntry,
@@ -282,6 +313,8 @@ pub(super) async fn revert(
                 );
                 return EntryObservation::Irreversible { message };
             }
+            let Err(refused) = restore_one_field(&target, &object, subresource, fields).await else { continue };
+            let path = refused.as_deref().unwrap_or(path);
             let message = format!(
                 "the API server refuses to restore {path}; set the field to another value or delete {}: {last_error}",
                 entry.target.title()
@@ -319,7 +352,10 @@ pub(super) async fn revert(
 #[cfg(test)]
 mod tests {
     use std::{
-        sync::Arc,
+        sync::{
+            Arc,
+            atomic::{AtomicUsize, Ordering},
+        },
         time::{Duration, Instant},
     };
 
@@ -333,7 +369,7 @@ mod tests {
 
     /// Injects or reverts a patch fault on an API server that `respond` implements. The status was confirmed some time ago.
     async fn perform(
-        field: FieldChange,
+        fields: &[FieldChange],
         reverts: bool,
         age: Duration,
         state: EntryState,
@@ -366,9 +402,8 @@ mod tests {
         };
         let [api_version, kind, namespace, name, uid] = ["v1", "ConfigMap", namespace, "x", "u"].map(str::to_owned);
         let target = ObjectRef { api_version, kind, namespace, name, uid };
-        let fields = [field];
         let entry = JournalEntry { target, state, ..JournalEntry::default() };
-        if reverts { revert(&ctx, &entry, "", &fields).await } else { inject(&ctx, &entry, "", &fields).await }
+        if reverts { revert(&ctx, &entry, "", fields).await } else { inject(&ctx, &entry, "", fields).await }
     }
 
     fn mode() -> FieldChange {
@@ -392,7 +427,7 @@ mod tests {
         let respond = |request: &Request<Body>| {
             (request.uri().path() == "/api/v1/namespaces/n/configmaps/x").then(|| config_map(&json!({"mode": "good"})))
         };
-        perform(mode(), false, age, EntryState::Planned, "n", respond).await
+        perform(&[mode()], false, age, EntryState::Planned, "n", respond).await
     }
 
     #[tokio::test]
@@ -407,17 +442,37 @@ mod tests {
     #[tokio::test]
     async fn revert_that_api_server_rejects_says_how_to_end_it() {
         let respond = reject_patches(json!({"mode": "bad"}));
-        let seen = perform(mode(), true, Duration::ZERO, EntryState::Injected, "n", respond).await;
+        let seen = perform(&[mode()], true, Duration::ZERO, EntryState::Injected, "n", respond).await;
         let EntryObservation::Refused { message } = seen else { panic!("{seen:?}") };
         let expected = "the API server refuses to restore /data/mode; set the field to another value or delete ConfigMap n/x: may only decrease";
         assert_eq!(message, expected);
     }
 
     #[tokio::test]
+    async fn refused_field_does_not_keep_fault_in_others() {
+        let field = |name| FieldChange::new(format!("/data/{name}"), Some(json!("good")), Some(json!("bad")));
+        // The server rejects the whole revert, and accepts the next patch.
+        let patches = Arc::new(AtomicUsize::new(0));
+        let respond = move |request: &Request<Body>| {
+            let is_patch = request.method() == http::Method::PATCH;
+            let earlier = patches.fetch_add(usize::from(is_patch), Ordering::Relaxed);
+            let mut object = config_map(&json!({"image": "bad", "limit": "bad"}));
+            if earlier > 1 {
+                (object["data"]["image"], object["metadata"]["resourceVersion"]) = ("good".into(), "2".into());
+            }
+            if is_patch && earlier != 1 { reject_patches(Value::Null)(request) } else { Some(object) }
+        };
+        let fields = [field("image"), field("limit")];
+        let seen = perform(&fields, true, Duration::ZERO, EntryState::Injected, "n", respond).await;
+        let EntryObservation::Refused { message } = seen else { panic!("{seen:?}") };
+        assert!(message.starts_with("the API server refuses to restore /data/limit;"), "{message}");
+    }
+
+    #[tokio::test]
     async fn added_object_is_left_behind_if_change_of_client_depends_on_it() {
         let probe = FieldChange::new("/data/probe".into(), None, Some(json!({"exec": "false", "period": 10})));
         let respond = reject_patches(json!({"probe": {"exec": "false", "period": 5}}));
-        let seen = perform(probe, true, Duration::ZERO, EntryState::Injected, "n", respond).await;
+        let seen = perform(&[probe], true, Duration::ZERO, EntryState::Injected, "n", respond).await;
         assert!(matches!(seen, EntryObservation::Irreversible { .. }), "{seen:?}");
     }
 
@@ -443,7 +498,7 @@ mod tests {
             (EntryState::Planned, json!({"mode": "good"}), never),
         ] {
             let object = config_map(&data);
-            let seen = perform(mode(), true, Duration::ZERO, state, "n", move |_| Some(object.clone())).await;
+            let seen = perform(&[mode()], true, Duration::ZERO, state, "n", move |_| Some(object.clone())).await;
             assert_eq!(seen, expected, "{data}");
         }
     }
@@ -457,14 +512,14 @@ mod tests {
             let message = "User \"system:serviceaccount:n:soak\" cannot get resource \"configmaps\"";
             Some(json!({"kind": "Status", "status": "Failure", "code": code, "reason": reason, "message": message}))
         };
-        let seen = perform(mode(), true, Duration::ZERO, EntryState::Injected, "other", respond).await;
+        let seen = perform(&[mode()], true, Duration::ZERO, EntryState::Injected, "other", respond).await;
         assert!(matches!(seen, EntryObservation::TargetDeleted { .. }), "{seen:?}");
     }
 
     #[tokio::test(start_paused = true)]
     async fn denied_read_does_not_prove_that_fault_is_absent() {
         let denied = |_: &Request<Body>| Some(json!({"kind": "Status", "status": "Failure", "code": 403}));
-        let seen = perform(mode(), false, Duration::ZERO, EntryState::Planned, "n", denied).await;
+        let seen = perform(&[mode()], false, Duration::ZERO, EntryState::Planned, "n", denied).await;
         assert!(matches!(seen, EntryObservation::Retrying { .. }), "{seen:?}");
     }
 }
