@@ -1,6 +1,6 @@
 //! Execution of a section (the setup, a cycle or the cleanup), from its first phase until its record is stored.
 
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 
 use super::{
     Context, backoff, faults, hold, monitor, objects,
@@ -37,6 +37,7 @@ pub(super) fn start(plan: &Plan, section: SectionKind, cycle: u32, status: &mut 
 pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Context<'_>) {
     let Some(mut section) = status.current_section.take() else { return };
     if section.outcome.is_none() {
+        restart_cleanup_timeout(plan, &mut section, context);
         let scope = match current_phase(plan.section(section.section), &section) {
             // The variables take longer to create than all other parts of a decision.
             Some(phase) if phase.evaluates_expressions() => {
@@ -52,6 +53,15 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
         return;
     }
     status.current_section = Some(section);
+}
+
+/// Gives the cleanup and the phases with `finally` their whole timeout again after a restart of the operator. Otherwise, downtime would
+/// skip the steps that undo the changes of the run.
+fn restart_cleanup_timeout(plan: &Plan, section: &mut SectionStatus, context: &Context<'_>) {
+    let in_finally = current_phase(plan.section(section.section), section).is_some_and(|phase| phase.finally);
+    if let Some(since) = context.observations.since.filter(|_| in_finally || section.section == SectionKind::Cleanup) {
+        section.deadline = section.deadline.max(since.trunc_subsecs(3) + timeout(plan, section).as_chrono());
+    }
 }
 
 /// Returns the plan of the phase that started last, or of the first one.

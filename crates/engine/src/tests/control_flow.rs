@@ -325,3 +325,21 @@ fn assertions_that_wait_for_retry_delay_no_others() {
     assert_eq!(world.run_for(HOUR).phase, RunPhase::Failed);
     assert_eq!(world.now - start, TimeDelta::minutes(1));
 }
+
+#[test]
+fn downtime_of_operator_does_not_skip_cleanup_or_finally() {
+    let undo = json!([{"name": "pause", "sleep": {"duration": "40s"}}, {"name": "undo", "sleep": {"duration": "1s"}}]);
+    let work = json!({"name": "work", "steps": [{"name": "s", "sleep": {"duration": "1s"}}]});
+    for fields in [
+        json!({"phases": [work], "cleanup": undo, "cleanupTimeout": "1m"}),
+        json!({"phases": [work, {"name": "undo", "finally": true, "steps": undo}], "cleanupTimeout": "1m"}),
+    ] {
+        let mut world = World::new(world::merge(json!({"cycles": 1}), fields));
+        world.advance_seconds(10);
+        assert_eq!(world.step("pause").state, StepState::Active);
+        world.now += TimeDelta::hours(1);
+        world.restarted_at = Some(world.now);
+        let status = world.run_for(TimeDelta::hours(1));
+        assert_eq!(status.phase, RunPhase::Succeeded, "{}", status.message);
+    }
+}
