@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use chrono::Utc;
-use k8s_openapi::api::core::v1::{ConfigMap, Pod};
+use k8s_openapi::api::{
+    core::v1::{ConfigMap, Pod},
+    networking::v1::NetworkPolicy,
+};
 use kube::{
     Api, ResourceExt,
     api::{DeleteParams, ListParams, Patch, PatchParams, PostParams},
@@ -243,6 +246,29 @@ async fn created_object_is_deleted_after_client_has_removed_its_labels() {
     injections(&namespace).patch("create", &PatchParams::default(), &abort).await.unwrap();
     wait_until(&namespace, "create", InjectionPhase::Recovered).await;
     assert_eq!(maps(&namespace).get_opt("fault").await.unwrap(), None);
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn changed_network_policy_ends_fault() {
+    let namespace = create_namespace().await;
+    let rule = json!({"apiGroups": ["networking.k8s.io"], "resources": ["networkpolicies"], "verbs": ["get", "create", "delete"]});
+    namespace.allow("policies", json!([rule])).await;
+    let _operator = start_operator(&namespace);
+    let manifest = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "deny"},
+        "spec": {"podSelector": {}, "policyTypes": ["Ingress"]},
+    });
+    inject(&namespace, "deny", json!({"resource": {"manifest": manifest}, "duration": "1h"})).await;
+    wait_until(&namespace, "deny", InjectionPhase::Injected).await;
+    let policies: Api<NetworkPolicy> = Api::namespaced(namespace.client.clone(), &namespace.name);
+    policies.patch("deny", &PatchParams::default(), &Patch::Merge(json!({"spec": {"ingress": [{}]}}))).await.unwrap();
+    let status = wait_for("the end of the injection", || async {
+        injections(&namespace).get("deny").await.ok()?.status.filter(|status| status.phase.is_final())
+    })
+    .await;
+    assert_eq!(status.reason, "TargetModified", "{}", status.message);
+    assert_eq!(policies.get_opt("deny").await.unwrap(), None);
     namespace.delete().await;
 }
 

@@ -175,6 +175,13 @@ pub(super) async fn check(ctx: &FaultContext<'_>, fault_object: &FaultObject) ->
         let message = format!("{title} was deleted by another client");
         return Some(EntryObservation::Ended { by_client: true, message });
     };
+    // Controllers can change the spec of other kinds without ending the fault.
+    let is_policy =
+        fault_object.object.api_version == "networking.k8s.io/v1" && fault_object.object.kind == "NetworkPolicy";
+    if is_policy && object.meta().generation > Some(1) {
+        let message = format!("{title} was changed by another client");
+        return Some(EntryObservation::Ended { by_client: true, message });
+    }
     check_failure_condition(ctx, &title, &object).or_else(|| match evaluate_object(&title, &object) {
         EntryObservation::Failed { message, .. } => Some(EntryObservation::Ended { by_client: false, message }),
         _ => None,
