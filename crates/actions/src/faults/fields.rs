@@ -139,6 +139,13 @@ fn release_operations(object: &Value) -> Vec<Value> {
     owned.collect::<Vec<_>>().into_iter().rev().flat_map(release).collect()
 }
 
+/// Executes work that may have to merge the fields with the changes of another client. Only a merge of lists or maps can take long. Other
+/// reverts must not wait for the few threads for such work.
+fn run_merge<T: Send>(fields: &[FieldChange], work: impl FnOnce() -> T + Send) -> T {
+    let mut values = fields.iter().flat_map(|field| field.before.iter().chain(&field.after));
+    if values.any(|value| value.is_array() || value.is_object()) { run_blocking(work) } else { work() }
+}
+
 pub(super) async fn inject(
     ctx: &FaultContext<'_>,
     entry: &JournalEntry,
@@ -153,7 +160,7 @@ pub(super) async fn inject(
             Ok(TargetLookup::Missing(message)) => return not_injected(reason::TARGET_MODIFIED, message),
             Err(failure) => return read_failure(failure),
         };
-        if !run_blocking(|| revert_operations(fields, &object)).is_empty() {
+        if !run_merge(fields, || revert_operations(fields, &object)).is_empty() {
             return injected(String::new());
         }
         if let Some(field) = fields.iter().find(|field| field_state(field, &object) == FieldState::Other) {
@@ -192,7 +199,7 @@ pub(super) async fn inject(
 }
 
 fn find_left_behind<'a>(fields: &'a [FieldChange], unreverted: &Value, object: &Value) -> Option<&'a FieldChange> {
-    run_blocking(|| fields.iter().find(|field| is_left_behind(field, unreverted, object)))
+    run_merge(fields, || fields.iter().find(|field| is_left_behind(field, unreverted, object)))
 }
 
 /// Returns how the fault ended, or `None` while the fault remains, at least partly, in every changed field.
@@ -205,8 +212,8 @@ pub(super) async fn check(
         TargetLookup::Missing(message) => return Some(EntryObservation::Ended { by_client: false, message }),
         TargetLookup::Object(_, object) => object,
     };
-    let field = run_blocking(|| find_ended_field(fields, &object))?;
-    let verb = if run_blocking(|| is_overwritten(field, &object)) { "changed" } else { "reverted" };
+    let field = run_merge(fields, || find_ended_field(fields, &object))?;
+    let verb = if run_merge(fields, || is_overwritten(field, &object)) { "changed" } else { "reverted" };
     let message = format!("another client {verb} {} of {}", field.path, entry.target.title());
     Some(EntryObservation::Ended { by_client: true, message })
 }
@@ -225,7 +232,7 @@ async fn restore_one_field(
 ) -> Result<(), Option<String>> {
     let (mut refused, mut patches) = (None, 0);
     for field in fields.iter().filter(|field| field.before.is_some() && fields.len() > 1) {
-        let operations = run_blocking(|| revert_operations(std::slice::from_ref(field), object));
+        let operations = run_merge(fields, || revert_operations(std::slice::from_ref(field), object));
         let Some(path) = operations.first().and_then(|it| it["path"].as_str()).map(str::to_owned) else { continue };
         match patch_if_unchanged(target, object, subresource, version_test(object), operations).await {
             Ok(()) => return Ok(()),
@@ -257,7 +264,7 @@ pub(super) async fn revert(
             Ok(TargetLookup::Missing(message)) => return EntryObservation::TargetDeleted { message },
             Err(failure) => return revert_failure(ctx, &entry.target, &failure).await,
         };
-        let operations = run_blocking(|| revert_operations(fields, &object));
+        let operations = run_merge(fields, || revert_operations(fields, &object));
         let hash = Some(hasher.hash_one(&operations));
         // If another client has replaced an object of the fault, such as a probe, the API server sets its defaults again.
         let has_only_defaults = hash == accepted_hash && is_adopted(fields, &object);
@@ -285,7 +292,7 @@ pub(super) async fn revert(
                 let message = format!("another client removed {} of {}", field.path, entry.target.title());
                 return EntryObservation::Ended { by_client: true, message };
             }
-            return match run_blocking(|| fields.iter().find(|field| is_overwritten(field, &object))) {
+            return match run_merge(fields, || fields.iter().find(|field| is_overwritten(field, &object))) {
                 Some(field) => EntryObservation::TargetModified {
                     message: format!("{} was changed by another client and keeps its value", field.path),
                 },

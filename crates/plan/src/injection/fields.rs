@@ -479,6 +479,10 @@ fn has_remaining_item(before: &Value, after: &Value, earlier: &Value, now: &Valu
     items(after).any(|new| match (find(before, new), find(now, new)) {
         (Some(old), Some(item)) => has_remaining_item(old, new, find(earlier, new).unwrap_or(item), item),
         (None, Some(item)) => content(new).any(|(name, value)| item[name] == *value),
+        // Each item takes a merge, so the limit applies to all of them together.
+        (Some(old), None) if unknown.len() * (count_values(old) + count_values(new)) > MAX_MERGED_VALUES => {
+            old != new && unknown.iter().any(|item| content(item).eq(content(new)))
+        }
         (Some(old), None) => unknown.iter().any(|item| has_fault(Some(old), Some(new), Some(item))),
         (None, None) if find(earlier, new).is_some() => false,
         (None, None) => {
