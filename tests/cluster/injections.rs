@@ -250,6 +250,30 @@ async fn created_object_is_deleted_after_client_has_removed_its_labels() {
 }
 
 #[tokio::test]
+async fn network_policy_is_rejected_if_cluster_does_not_enforce_it() {
+    let namespace = create_namespace().await;
+    let rule = json!({"apiGroups": ["networking.k8s.io"], "resources": ["networkpolicies"], "verbs": ["*"]});
+    namespace.allow("policies", json!([rule])).await;
+    let arguments = ["--network-policy-enforced=false"];
+    let _operator = Operator::start_in_namespace(&namespace, &operator_namespace(&namespace), &arguments);
+    let container =
+        json!({"name": "web", "image": "localhost/busybox:1", "imagePullPolicy": "Never", "command": ["sleep", "600"]});
+    let spec = json!({"terminationGracePeriodSeconds": 0, "containers": [container]});
+    let metadata = json!({"name": "web", "labels": {"app": "web"}});
+    namespace.apply(json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})).await;
+    wait_for("the pod", || async {
+        namespace.pods().get("web").await.ok()?.status?.phase.filter(|it| it == "Running")
+    })
+    .await;
+    let target = json!({"apiVersion": "v1", "kind": "Pod", "name": "web"});
+    inject(&namespace, "isolate", json!({"target": target, "network": {"mode": "NetworkPolicy"}, "duration": "1h"}))
+        .await;
+    let message = wait_until(&namespace, "isolate", InjectionPhase::Failed).await.status.unwrap().message;
+    assert!(message.contains("this cluster does not enforce NetworkPolicies"), "{message}");
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn changed_network_policy_ends_fault() {
     let namespace = create_namespace().await;
     let rule = json!({"apiGroups": ["networking.k8s.io"], "resources": ["networkpolicies"], "verbs": ["get", "create", "delete"]});
