@@ -542,3 +542,11 @@ fn object_store_does_not_fill_memory_when_run_ends() {
     bounded("run log of an object store", || block_on(store.write_run_log(&store_run())).unwrap());
     bounded("index of an object store", || block_on(store.write_index(&store_run(), Utc::now())).unwrap());
 }
+
+#[test]
+fn long_path_in_object_store_is_not_split() {
+    let key = format!("results/n/r/u/a1/{}a", "a/".repeat(1 << 19));
+    let file = format!("<Key>{key}</Key><Size>1</Size><LastModified>2026-01-01T00:00:00Z</LastModified>");
+    let store = connect_store(object_store_with_list(move |_| format!("<R><Contents>{file}</Contents></R>")));
+    bounded("path with many segments", || block_on(store.check_complete(&store_run(), &[])).unwrap());
+}

@@ -36,6 +36,8 @@ use soak_api::{
 const MAX_FILE: u64 = 1 << 20;
 /// Maximum memory of a list of files, in bytes.
 const MAX_LIST: usize = 8 << 20;
+/// Maximum length of the path of a listed file, in bytes. Object stores allow about 1,024. Each segment of a parsed path takes memory.
+const MAX_PATH: usize = 4_096;
 /// Number of files in one list response of Azure. The default of 5,000 files would exceed the limit for XML responses.
 const AZURE_PAGE_SIZE: usize = 500;
 /// Length of the parts of an upload, in bytes. Stores require at least 5 MiB.
@@ -248,7 +250,7 @@ impl ObjectStoreClient {
         let mut files = self.list(directory);
         let read = async {
             while let Some(file) = files.try_next().await? {
-                if !take(file) {
+                if file.location.as_ref().len() <= MAX_PATH && !take(file) {
                     return Ok(false);
                 }
             }
