@@ -31,6 +31,9 @@ impl CachedObject {
             annotations.remove(LAST_APPLIED);
         }
         object.types.get_or_insert_with(|| types.clone());
+        // The JSON of a time with a negative year can't be parsed again.
+        let mut times = object.metadata.creation_timestamp.iter().chain(&object.metadata.deletion_timestamp);
+        let parsed = parsed || times.any(|time| time.0.as_second() < 0);
         match serde_json::to_string(&object) {
             Ok(text) if !parsed => {
                 Self::Json { text: text.into(), version: object.metadata.resource_version.map(Into::into) }
@@ -89,6 +92,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn object_with_negative_year_can_be_read() {
+        let object = json!({"metadata": {"name": "a", "creationTimestamp": "-000001-01-01T00:00:00Z"}});
+        let cached = CachedObject::new(serde_json::from_value(object).unwrap(), &TypeMeta::default(), false);
+        assert_eq!(cached.get().metadata.name.as_deref(), Some("a"));
+    }
 
     #[test]
     fn cached_object_is_equal_in_both_forms() {
