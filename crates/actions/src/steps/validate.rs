@@ -24,6 +24,7 @@ use soak_net::{
         connections::RunClusters,
         error::{ApiFailure, Class},
     },
+    fair,
 };
 use soak_plan::{
     expr::Scope,
@@ -112,8 +113,10 @@ async fn run_checks(
         check_namespaces(contexts_on_cluster(), cluster, created_on(cluster)).await?;
     }
     // Boxed, because the compiler can't prove a stream of borrowing closures to be Send.
-    let dry_runs: Vec<BoxFuture<'_, Result<(), Validation>>> =
-        contexts.iter().map(|ctx| dry_run_step(ctx, created_on(ctx.cluster)).boxed()).collect();
+    let dry_runs: Vec<BoxFuture<'_, Result<(), Validation>>> = contexts
+        .iter()
+        .map(|ctx| fair::with_memory_for(ctx.run.namespace.clone(), dry_run_step(ctx, created_on(ctx.cluster))).boxed())
+        .collect();
     let mut dry_runs = stream::iter(dry_runs).buffered(CONCURRENCY);
     while let Some(result) = dry_runs.next().await {
         result?;

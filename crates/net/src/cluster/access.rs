@@ -11,6 +11,7 @@ use super::{
     client::Account,
     error::{ApiFailure, Class},
 };
+use crate::memory;
 
 /// Maximum number of concurrent requests.
 const CONCURRENCY: usize = 8;
@@ -122,9 +123,9 @@ pub async fn describe_missing_permissions(
 /// By default, all authenticated users can check their own permissions (`system:basic-user`).
 pub async fn missing_permissions(client: &Client, permissions: &[Permission]) -> Result<Vec<Permission>, ApiFailure> {
     let reviews: Api<SelfSubjectAccessReview> = Api::all(client.clone());
-    // Boxed, because the compiler can't prove that a stream of borrowing closures is `Send`.
+    // Boxed, because the compiler can't prove that a stream of borrowing closures is `Send`. Each response needs memory.
     let answers: Vec<BoxFuture<'_, Result<bool, ApiFailure>>> =
-        permissions.iter().map(|permission| is_allowed(&reviews, permission).boxed()).collect();
+        permissions.iter().map(|permission| memory::scope(is_allowed(&reviews, permission)).boxed()).collect();
     let allowed: Vec<bool> = stream::iter(answers).buffered(CONCURRENCY).try_collect().await?;
     Ok(permissions
         .iter()
