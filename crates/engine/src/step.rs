@@ -96,7 +96,7 @@ pub(super) fn start(
     step.attempt += 1;
     let key = StepKey { attempt: step.attempt, ..key.clone() };
     step.state = StepState::Active;
-    step.ready = false;
+    (step.has_started, step.ready) = (false, false);
     step.started_at = Some(context.now);
     (step.running_at, step.stop_requested_at, step.finished_at, step.retry_at) = (None, None, None, None);
     (step.transient, step.class, step.pod, step.node, step.exit_code) = (None, None, None, None, None);
@@ -211,6 +211,8 @@ pub(super) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
         }
         StepObservation::Running { since, message } | StepObservation::NotReady { since, message } => {
             step.ready |= plan.background && !is_unready && step.state == StepState::Active;
+            // Without a time, the step may only be waiting for the API server.
+            step.has_started |= since.is_some();
             // A step whose fault can't be reverted gets no result, but its record must show the fault.
             if let (Action::Inject(_), Some(injected_at)) = (&plan.action, since) {
                 step.outputs.insert("injectedAt".into(), OutputValue::Text(injected_at.to_rfc3339()));
@@ -420,11 +422,17 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
         }
         return;
     }
-    // The program has run, so only `retry` repeats it. Other workloads can count as running before their object exists.
+    // The workload has run, so only `retry` repeats it.
     if step.running_at.is_some() && matches!(input.plan.action, Action::Pod(_)) {
         step.reason = reason::POD_DELETED.into();
         step.message = "deleted by another client while the operator was not running".into();
         step.transient = Some(true);
+        return retry_or_fail(input, step, context);
+    }
+    if step.has_started {
+        step.reason = reason::DELETED.into();
+        step.message = "deleted while the operator was not running, so its result is unknown".into();
+        step.transient = Some(false);
         return retry_or_fail(input, step, context);
     }
     record_attempt(step, reason::ATTEMPT_LOST, "the attempt was recorded, but never started", true, context.now);

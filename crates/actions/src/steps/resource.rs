@@ -90,6 +90,11 @@ pub(super) fn attempt_object(ctx: &StepContext<'_>, handle: &StepHandle) -> Resu
     }
 }
 
+fn evaluate_object(ctx: &StepContext<'_>, object: Value) -> StepObservation {
+    let created_at = object["metadata"]["creationTimestamp"].as_str().and_then(|time| time.parse().ok());
+    evaluate_conditions(ctx, object, created_at)
+}
+
 impl StepKind for ResourceStep {
     const PERMISSIONS: &'static str = "`create`, `get`, `delete`, `list` and `watch` on the kind of the object";
 
@@ -117,7 +122,7 @@ impl StepKind for ResourceStep {
         .await
         {
             Ok((object, handle)) => StartedStep::with_handle(
-                evaluate_conditions(ctx, serde_json::to_value(&object).unwrap_or_default(), None),
+                evaluate_object(ctx, serde_json::to_value(&object).unwrap_or_default()),
                 handle,
             ),
             Err(started) => started,
@@ -143,7 +148,7 @@ impl StepKind for ResourceStep {
 
     fn observe(&self, ctx: &StepContext<'_>, handle: &StepHandle, _now: DateTime<Utc>) -> StepObservation {
         match attempt_object(ctx, handle) {
-            Ok(object) => evaluate_conditions(ctx, object, None),
+            Ok(object) => evaluate_object(ctx, object),
             Err(observation) => observation,
         }
     }

@@ -112,6 +112,7 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogTail>) -> StepRecor
         lost_attempts: _,
         started_at,
         running_at,
+        has_started: _,
         ready: _,
         stop_requested_at: _,
         finished_at,

@@ -158,6 +158,9 @@ pub struct StepStatus {
     /// Time at which the current attempt was first observed to be running. A pod is pending before that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running_at: Option<DateTime<Utc>>,
+    /// Whether the cluster has reported that the current attempt has started, so that it can't count as lost.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_started: bool,
     /// Whether the current attempt of a background step was ready, so that the next step could start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ready: bool,

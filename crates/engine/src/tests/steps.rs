@@ -240,6 +240,27 @@ fn deleted_pod_that_ran_is_not_repeated_after_restart() {
     assert!(status.recent_cycles[0].reason.starts_with("PodDeleted"), "{}", status.recent_cycles[0].reason);
 }
 
+/// A Job with `ttlSecondsAfterFinished` can fail and disappear while the operator is down.
+#[test]
+fn deleted_workload_is_repeated_only_if_it_never_started() {
+    let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap"});
+    let step = json!({"name": "s", "resource": {"manifest": manifest, "successCondition": "false"}});
+    for (has_started, expected) in [(true, "Deleted"), (false, "AttemptLost")] {
+        let mut world = World::new(spec_with_steps(json!([step])));
+        while world.started_steps.is_empty() {
+            world.reconcile();
+        }
+        let running = StepObservation::Running { since: has_started.then_some(world.now), message: String::new() };
+        let key = world.live_step();
+        world.step_observations.insert(key.clone(), running);
+        world.settle();
+        world.step_observations.insert(key, StepObservation::Absent);
+        let status = world.next_decision().status;
+        let step = &status.current_section.as_ref().unwrap().phases[0].steps[0];
+        assert_eq!(step.previous_attempts.first().map_or(&step.reason, |attempt| &attempt.reason), expected);
+    }
+}
+
 #[test]
 fn attempt_that_was_not_started_in_time_is_not_lost() {
     let mut world = World::new(json!({}));
