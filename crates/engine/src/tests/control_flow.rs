@@ -332,7 +332,7 @@ fn downtime_of_operator_does_not_skip_cleanup_or_finally() {
     let work = json!({"name": "work", "steps": [{"name": "s", "sleep": {"duration": "1s"}}]});
     for fields in [
         json!({"phases": [work], "cleanup": undo, "cleanupTimeout": "1m"}),
-        json!({"phases": [work, {"name": "undo", "finally": true, "steps": undo}], "cleanupTimeout": "1m"}),
+        json!({"phases": [work, {"name": "undo", "finally": true, "timeout": "50s", "steps": undo}], "cleanupTimeout": "1m"}),
     ] {
         let mut world = World::new(world::merge(json!({"cycles": 1}), fields));
         world.advance_seconds(10);
