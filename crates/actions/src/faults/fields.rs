@@ -139,8 +139,8 @@ fn release_operations(object: &Value) -> Vec<Value> {
     owned.collect::<Vec<_>>().into_iter().rev().flat_map(release).collect()
 }
 
-/// Executes work that may have to merge the fields with the changes of another client. Only a merge of lists or maps can take long. Other
-/// reverts must not wait for the few threads for such work.
+/// Executes `work` on a blocking thread if a field holds a list or a map, because merging those can be slow. Other reverts don't wait for a
+/// thread.
 fn run_merge<T: Send>(fields: &[FieldChange], work: impl FnOnce() -> T + Send) -> T {
     let mut values = fields.iter().flat_map(|field| field.before.iter().chain(&field.after));
     if values.any(|value| value.is_array() || value.is_object()) { run_blocking(work) } else { work() }
@@ -223,7 +223,7 @@ pub(super) async fn check(
 ///
 /// # Errors
 ///
-/// Returns the first refused path, if any, when no field was restored.
+/// Returns the first refused path, if any, if the API server has refused all patches.
 async fn restore_one_field(
     target: &ObjectClient,
     object: &Value,
@@ -235,9 +235,9 @@ async fn restore_one_field(
         let operations = run_merge(fields, || revert_operations(std::slice::from_ref(field), object));
         let Some(path) = operations.first().and_then(|it| it["path"].as_str()).map(str::to_owned) else { continue };
         match patch_if_unchanged(target, object, subresource, version_test(object), operations).await {
-            Ok(()) => return Ok(()),
             Err(failure) if failure.class == Class::Invalid => refused = refused.or(Some(path)),
-            Err(_) => break,
+            // The caller reads the object again, which also shows the result of a failed request.
+            Ok(()) | Err(_) => return Ok(()),
         }
         patches += 1;
         if patches == MAX_SINGLE_PATCHES {
@@ -320,7 +320,10 @@ pub(super) async fn revert(
                 );
                 return EntryObservation::Irreversible { message };
             }
-            let Err(refused) = restore_one_field(&target, &object, subresource, fields).await else { continue };
+            let Err(refused) = restore_one_field(&target, &object, subresource, fields).await else {
+                unreverted = unreverted.or(Some(object));
+                continue;
+            };
             let path = refused.as_deref().unwrap_or(path);
             let message = format!(
                 "the API server refuses to restore {path}; set the field to another value or delete {}: {last_error}",
