@@ -414,7 +414,7 @@ impl RunCache {
     }
 
     /// Returns the time until the next retry of a task or the next check of a step attempt without observations.
-    /// Those that were already due at `decided_at` don't count, because the decision has considered them.
+    /// Ignores retries and checks that were due at `decided_at`, because the decision has considered them.
     pub fn next_retry(&self, decided_at: Instant) -> Option<Duration> {
         let inner = self.inner.lock();
         let unknown = inner.steps.values().filter_map(|step| step.unknown_since);

@@ -164,7 +164,7 @@ fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
     }
 }
 
-/// Returns how the fault ended, or `None` while its object exists.
+/// Returns how the fault ended, or `None` while it is active.
 pub(super) async fn check(ctx: &FaultContext<'_>, fault_object: &FaultObject) -> Option<EntryObservation> {
     let target = ctx.resolve(&fault_object.object).await.ok()?;
     let title = target.display_name();

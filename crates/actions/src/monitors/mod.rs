@@ -122,7 +122,7 @@ impl Monitors {
         this
     }
 
-    /// Keeps memory as long as the monitors run.
+    /// Holds the reserved memory until the monitors stop.
     #[must_use]
     pub fn with_memory(mut self, memory: CacheMemory) -> Self {
         self.memory = memory;

@@ -158,7 +158,7 @@ pub struct StepStatus {
     /// Time at which the current attempt was first observed to be running. A pod is pending before that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running_at: Option<DateTime<Utc>>,
-    /// Whether the cluster has reported that the current attempt has started, so that it can't count as lost.
+    /// Whether the cluster has reported the start of the current attempt. Only `retry` repeats such an attempt.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_started: bool,
     /// Whether the current attempt of a background step was ready, so that the next step could start.
