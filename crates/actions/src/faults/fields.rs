@@ -247,6 +247,11 @@ async fn restore_one_field(
     Err(refused)
 }
 
+fn changes_immutable_data(operations: &[Value], object: &Value) -> bool {
+    let is_data = |operation: &Value| operation["path"].as_str().is_some_and(|it| !it.starts_with("/metadata/"));
+    object["immutable"] == true && operations.iter().any(is_data)
+}
+
 pub(super) async fn revert(
     ctx: &FaultContext<'_>,
     entry: &JournalEntry,
@@ -331,11 +336,9 @@ pub(super) async fn revert(
             );
             return EntryObservation::Refused { message };
         }
-        let is_data = |operation: &Value| operation["path"].as_str().is_some_and(|it| !it.starts_with("/metadata/"));
-        if entry.target.api_version == "v1" && object["immutable"] == json!(true) && operations.iter().any(is_data) {
-            return EntryObservation::Irreversible {
-                message: "the object is immutable now, so its data can't be reverted".into(),
-            };
+        if entry.target.api_version == "v1" && changes_immutable_data(&operations, &object) {
+            let message = "the object is immutable now, so its data can't be reverted".into();
+            return EntryObservation::Irreversible { message };
         }
         let field_tests =
             if attempt < VERSION_CHECKED_ATTEMPTS { None } else { guard_operations(fields, &operations, &object) };
