@@ -324,6 +324,6 @@ fn revert_does_not_test_one_long_value_for_each_operation() {
     let fields = patched_fields(&json!({"l": 1}), false, &before, &after).unwrap();
     let now = json!({"l": [{"name": "q000", "x": "a".repeat(1 << 20)}]});
     let operations = revert_operations(&fields, &now);
-    assert_eq!(operations.len(), 501);
+    assert_eq!(operations.len(), 500);
     assert!(bounded("tests of one value", || guard_operations(&fields, &operations, &now).is_none()));
 }
