@@ -8,6 +8,7 @@ use super::{
     records, run, step, totals,
 };
 use soak_api::{
+    monitor::AlertPolicy,
     names::{event, reason},
     status::{Failure, Outcome, PhaseStatus, SectionKind, SectionStatus, SoakRunStatus, StepState},
     step::DeleteAfter,
@@ -231,7 +232,14 @@ fn finally_started_at(plans: &[PhasePlan], section: &SectionStatus) -> DateTime<
 /// Finishes a section. `section.failure` contains the first failure of its phases.
 fn finish(section: &mut SectionStatus, plan: &Plan, status: &SoakRunStatus, context: &mut Context<'_>) {
     let failure = section.failure.take().map(|it| Failure { injection: faults::explain(plan, section, &it), ..it });
-    let failure = failure.or_else(|| monitor::cycle_failure(plan, section, status, context.now));
+    let alert = |policies: &[AlertPolicy]| monitor::cycle_failure(plan, section, status, policies, context.now);
+    let failure = match failure {
+        // An alert has failed the cycle, even if the run was interrupted after that.
+        Some(failure) if is_interruption(&failure) => {
+            alert(&[AlertPolicy::FailCycle, AlertPolicy::FailRun]).or(Some(failure))
+        }
+        failure => failure.or_else(|| alert(&[AlertPolicy::FailCycle, AlertPolicy::FailRun, AlertPolicy::Abort])),
+    };
     let failure = failure.or_else(|| faults::check_effects(plan, section));
     let mut failure = failure.or_else(|| check_executed(plan.section(section.section), section));
     section.finished_at = Some(context.now);

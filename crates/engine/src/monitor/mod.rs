@@ -330,18 +330,19 @@ pub fn was_firing_during(alert: &Alert, from: DateTime<Utc>, until: DateTime<Utc
     alert.fired_at.is_some_and(|at| at <= until) && alert.resolved_at.is_none_or(|at| at > from)
 }
 
-/// Returns the failure of a cycle during which an alert fired.
+/// Returns the failure of a cycle during which an alert with one of these policies fired.
 pub(super) fn cycle_failure(
     plan: &Plan,
     section: &SectionStatus,
     status: &SoakRunStatus,
+    policies: &[AlertPolicy],
     now: DateTime<Utc>,
 ) -> Option<Failure> {
     let alerts = status.alerts.as_ref().filter(|_| section.section == SectionKind::Cycle)?;
     let alert = alerts
         .items
         .iter()
-        .find(|alert| alert.policy != AlertPolicy::Record && was_firing_during(alert, section.started_at, now))?;
+        .find(|alert| policies.contains(&alert.policy) && was_firing_during(alert, section.started_at, now))?;
     Some(Failure {
         reason: reason::ALERT_FIRING.into(),
         message: text::cut(&describe_alert(alert), text::MESSAGE),
@@ -404,12 +405,13 @@ pub(super) fn resolve_all(status: &mut SoakRunStatus, context: &mut Context<'_>)
     }
 }
 
-/// Returns whether a cycle whose phases finished at `finished_at` must wait for a monitor that can fail it. Such a monitor needs an
-/// evaluation since the operator started. If it watches objects, it must also have read them after the last step.
+/// Returns whether a cycle whose phases finished at `finished_at` must wait for a monitor that affects the verdict. Such a monitor
+/// needs an evaluation since the operator started. If it watches objects, it must also have read them after the last step.
 pub(super) fn awaits_evaluation(plan: &Plan, finished_at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
     let is_outdated = context.outdated_until().is_some_and(|until| !context.has_reached(until));
     let mut is_missing = false;
-    for monitor in plan.monitors.iter().filter(|monitor| can_fail_cycle(monitor)) {
+    let is_awaited = |monitor: &&MonitorPlan| can_fail_cycle(monitor) || monitor.is_checked && monitor.is_watching();
+    for monitor in plan.monitors.iter().filter(is_awaited) {
         let is_new = !context.observations.monitors.contains_key(&monitor.name);
         is_missing |=
             monitor.is_watching() && request_evaluation(&monitor.name, finished_at, context) || is_outdated || is_new;

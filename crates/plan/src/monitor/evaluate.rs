@@ -203,7 +203,7 @@ pub struct MonitorObservation {
     pub sampled_failures: Series,
     /// Distributions of the samples, each with the time of its latest sample. Empty unless a check reads the monitor.
     pub sketches: Vec<(i64, Sketch)>,
-    /// Like `sketches`, but for the extra samples of new conditions. They would distort all statistics except the minimum and the maximum.
+    /// Like `sketches`, but for the extra samples between regular evaluations. They would distort all statistics except the minimum and the maximum.
     pub extra_sketches: Vec<(i64, Sketch)>,
     /// Time between two samples.
     pub interval_milliseconds: u64,
@@ -257,6 +257,14 @@ impl MonitorObservation {
             && matched_rules.iter().any(|(rule, _)| !self.active_conditions.contains_key(&(*rule, subject.to_owned())))
     }
 
+    /// Returns whether a sample is the smallest or the largest of the series.
+    fn has_new_extreme(&self, subjects: &[SubjectEvaluation]) -> bool {
+        let total = self.series.total();
+        #[expect(clippy::cast_possible_truncation, reason = "the series has this precision")]
+        let is_extreme = |sample: f64| total.is_none_or(|total| !(total.min..=total.max).contains(&(sample as f32)));
+        subjects.iter().filter_map(|subject| subject.sample).any(is_extreme)
+    }
+
     /// Adds an evaluation to the failure rates.
     fn record_failure(&mut self, millis: i64, subjects: &[SubjectEvaluation]) {
         let has_failed = subjects.iter().any(|subject| !subject.matched_rules.is_empty());
@@ -286,7 +294,7 @@ impl MonitorObservation {
     /// in the status may have ended while the operator was not running.
     ///
     /// `sampled` is true for evaluations at regular intervals, whose samples are added to the series. The samples of new conditions are
-    /// always added, so that the series shows the cause of an alert.
+    /// always added, so that the series shows the cause of an alert. So are new extremes, if a check reads the monitor.
     pub fn update(
         &mut self,
         now: DateTime<Utc>,
@@ -306,7 +314,8 @@ impl MonitorObservation {
         if self.is_checked && (is_new_condition || sampled && !self.is_recorded) {
             self.record_failure(now.timestamp_millis(), &subjects);
         }
-        if self.is_checked && (is_new_condition || sampled) {
+        let is_extreme = self.is_checked && !sampled && self.has_new_extreme(&subjects);
+        if is_extreme || self.is_checked && (is_new_condition || sampled) {
             let sketches = if sampled { &mut self.sketches } else { &mut self.extra_sketches };
             add_sketch(sketches, now.timestamp_millis(), &subjects);
         }
@@ -319,7 +328,9 @@ impl MonitorObservation {
         let mut pods = Vec::new();
         for SubjectEvaluation { name, sample, usage, matched_rules, failed_rules, error: _ } in subjects {
             pods.extend(usage.filter(|_| sampled));
-            if let (Some(sample), true) = (sample, sampled || self.has_new_condition(&name, &matched_rules)) {
+            if let (Some(sample), true) =
+                (sample, sampled || is_extreme || self.has_new_condition(&name, &matched_rules))
+            {
                 self.series.record(now.timestamp_millis(), sample);
                 if sampled && self.is_checked {
                     self.regular_series.record(now.timestamp_millis(), sample);
@@ -426,6 +437,21 @@ mod tests {
         let total = observation.failures.total().unwrap();
         assert!(total.count == 10 && (total.mean - 0.1).abs() < 1e-9, "{total:?}");
         assert_eq!((observation.sketches.len(), observation.extra_sketches.len()), (10, 1));
+    }
+
+    #[test]
+    fn extreme_between_regular_evaluations_is_extra_sample() {
+        let monitor = json!({"name": "m", "resource": {"apiVersion": "v1", "kind": "ConfigMap"}});
+        let plan = crate::monitor::parse(&[serde_json::from_value(monitor).unwrap()]).unwrap().remove(0);
+        let mut observation = MonitorObservation::new(&MonitorPlan { is_checked: true, ..plan }, DateTime::UNIX_EPOCH);
+        for (sample, sampled) in [(0.1, true), (0.1, false), (9.0, false), (5.0, false)] {
+            let subject = SubjectEvaluation { sample: Some(sample), ..SubjectEvaluation::default() };
+            observation.update(DateTime::UNIX_EPOCH, Ok(vec![subject]), sampled);
+        }
+        let summarize = |series: &Series| series.total().map(|total| (total.count, total.max));
+        assert_eq!(summarize(&observation.series), Some((2, 9.0)));
+        assert_eq!(summarize(&observation.regular_series), Some((1, 0.1)));
+        assert_eq!(observation.extra_sketches.len(), 1);
     }
 
     #[test]

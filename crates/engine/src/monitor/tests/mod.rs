@@ -218,7 +218,13 @@ fn cycle_after_restart_waits_for_first_evaluation_of_firing_alert() {
         world.evaluate(10, Some(1.0));
         let status = world.status();
         assert_eq!(
-            cycle_failure(world.plan(), status.current_section.as_ref().unwrap(), &status, at(20)),
+            cycle_failure(
+                world.plan(),
+                status.current_section.as_ref().unwrap(),
+                &status,
+                &[AlertPolicy::FailCycle],
+                at(20)
+            ),
             None,
             "{policy}"
         );
@@ -295,11 +301,24 @@ fn alert_policy_fails_cycle_or_run_or_aborts() {
         let status = world.status();
         assert_eq!(status.termination.as_ref().map(|it| it.reason.as_str()), ending, "{policy}");
         let Some(section) = &status.current_section else { continue };
-        let failure = cycle_failure(world.plan(), section, &status, at(3));
+        let failure =
+            cycle_failure(world.plan(), section, &status, &[AlertPolicy::FailCycle, AlertPolicy::FailRun], at(3));
         let expected = "Alert m/High (x=1) fired: value 11: value > 10.0";
         let actual = failure.as_ref().map(|it| (it.reason.as_str(), it.message.as_str()));
         assert_eq!(actual, (policy != "Record").then_some(("AlertFiring", expected)), "{policy}");
         assert_eq!(status.alerts.unwrap().failure.as_deref(), (policy == "FailRun").then_some(expected));
+    }
+}
+
+#[test]
+fn cycle_that_alert_has_failed_stays_failed_if_run_is_aborted() {
+    for (policy, failed, inconclusive) in [("FailCycle", 1, 0), ("Record", 0, 1), ("Abort", 0, 1)] {
+        let mut world = world(json!({"policy": policy}));
+        world.evaluate(1, Some(11.0));
+        world.edit(json!({"abort": true}));
+        world.settle();
+        let cycles = world.status().cycles;
+        assert_eq!((cycles.failed, cycles.inconclusive), (failed, inconclusive), "{policy}");
     }
 }
 
@@ -310,9 +329,9 @@ fn alert_outside_of_cycle_does_not_fail_it() {
     world.evaluate(2, Some(1.0));
     let status = world.status();
     let section = SectionStatus { started_at: at(3), ..status.current_section.clone().unwrap() };
-    assert!(cycle_failure(world.plan(), &section, &status, at(9)).is_none());
+    assert!(cycle_failure(world.plan(), &section, &status, &[AlertPolicy::FailCycle], at(9)).is_none());
     let pass = SectionStatus { started_at: at(-9), ..section };
-    assert!(cycle_failure(world.plan(), &pass, &status, at(0)).is_none());
+    assert!(cycle_failure(world.plan(), &pass, &status, &[AlertPolicy::FailCycle], at(0)).is_none());
 }
 
 #[test]

@@ -197,6 +197,20 @@ fn cycle_waits_until_monitor_has_read_objects_after_last_step() {
 }
 
 #[test]
+fn check_includes_change_of_last_step() {
+    let monitor = json!({"name": "m", "resource": {"apiVersion": "v1", "kind": "ConfigMap"}});
+    let check = json!({"name": "c", "metric": "monitors.m", "statistic": "Max", "max": 5});
+    let mut world = start(json!({"cycles": 1, "monitors": [monitor], "criteria": {"checks": [check]}}));
+    world.evaluate(5, Some(1.0));
+    world.monitors.get_mut("m").unwrap().read_at = Some(at(5));
+    world.evaluate(3_600, Some(1.0));
+    assert_eq!(world.status().cycles.completed, 0);
+    world.monitors.get_mut("m").unwrap().read_at = Some(at(3_601));
+    world.evaluate(3_601, Some(9.0));
+    assert_eq!(world.status().phase, RunPhase::Failed);
+}
+
+#[test]
 fn alert_fires_only_if_evaluation_confirms_its_duration() {
     for (value, expected) in [(11.0, &[("High", Firing)][..]), (1.0, &[])] {
         let mut world = world(json!({"for": "10s"}));
@@ -236,5 +250,5 @@ fn next_cycle_does_not_start_with_outdated_alert() {
     let status = evaluate(3_600, 3_599, 11.0);
     assert_eq!((status.cycles.failed, status.current_section), (1, None));
     let cycle = evaluate(3_602, 3_602, 1.0).current_section.unwrap();
-    assert_eq!(cycle_failure(world.plan(), &cycle, &world.status(), at(3_603)), None);
+    assert_eq!(cycle_failure(world.plan(), &cycle, &world.status(), &[AlertPolicy::FailCycle], at(3_603)), None);
 }
