@@ -216,6 +216,30 @@ async fn network_policy_fault_is_reverted_and_reported_as_unverified() {
 }
 
 #[tokio::test]
+async fn network_policy_fault_ends_if_other_client_lets_traffic_through() {
+    let fixture = Fixture::create().await;
+    let names = ["relabeled", "allowed"];
+    for name in names {
+        fixture.create_script_pod(name, COUNT_SCRIPT).await;
+        let spec = json!({"target": target(name), "network": {"mode": "NetworkPolicy"}, "duration": "10m"});
+        fixture.inject(name, spec).await;
+        fixture.wait_until_injected(name).await;
+    }
+    let patch = kube::api::Patch::Merge(json!({"metadata": {"labels": {"app": "other"}}}));
+    fixture.team.pods().patch("relabeled", &kube::api::PatchParams::default(), &patch).await.unwrap();
+    let policy = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "allow"},
+        "spec": {"podSelector": {"matchLabels": {"app": "allowed"}}, "ingress": [{}]},
+    });
+    fixture.team.apply(policy).await;
+    for name in names {
+        assert_eq!(fixture.wait_until_recovered(name).await, [EntryState::Reverted]);
+        assert_eq!(fixture.injections().get(name).await.unwrap().status.unwrap().reason, "TargetModified");
+    }
+    fixture.delete().await;
+}
+
+#[tokio::test]
 async fn helper_reverts_fault_at_deadline_while_operator_is_down() {
     let mut fixture = Fixture::create().await;
     fixture.create_script_pod("paused", COUNT_SCRIPT).await;

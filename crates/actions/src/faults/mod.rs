@@ -286,7 +286,7 @@ pub async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<Entry
             RevertAction::Nothing => None,
             RevertAction::Fields { fields, .. } => fields::check(ctx, entry, fields).await,
             RevertAction::Restore { .. } => restore::check(ctx, entry).await,
-            RevertAction::Created(object) => resource::check(ctx, object).await,
+            RevertAction::Created(object) => resource::check(ctx, entry, object).await,
             RevertAction::Toxic(toxic_ref) => toxic::check(ctx, toxic_ref).await,
             RevertAction::Helper(task) => helper::check(ctx, entry, task).await,
         }

@@ -5,7 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::{api::networking::v1::NetworkPolicy, apimachinery::pkg::apis::meta::v1::LabelSelector};
+use k8s_openapi::{
+    api::networking::v1::{NetworkPolicy, NetworkPolicySpec},
+    apimachinery::pkg::apis::meta::v1::LabelSelector,
+};
 use kube::{
     Api, Resource, ResourceExt,
     api::{DynamicObject, ListParams},
@@ -102,16 +105,10 @@ async fn check_other_policies(
     target: &ObjectClient,
     pod: &DynamicObject,
 ) -> Result<(), InjectionError> {
-    let policies: Api<NetworkPolicy> = Api::namespaced(target.client.clone(), &target.namespace);
-    let mut pages = Pages::new(&policies, ListParams::default(), usize::MAX);
     let is_other = |policy: &NetworkPolicy| {
         policy.labels().get(label::INJECTION_UID) != Some(&ctx.injection.uid) && selects(policy, pod.labels())
     };
-    let mut other = None;
-    while let (None, Some(page)) = (&other, pages.next().await.map_err(ApiFailure::from)?) {
-        other = page.into_iter().find(is_other);
-    }
-    let Some(other) = other else { return Ok(()) };
+    let Some(other) = find_policy(target, is_other).await? else { return Ok(()) };
     if other.labels().contains_key(label::INJECTION_UID) {
         let creator = describe_creator(&other, &ctx.injection.namespace);
         let message = format!("{creator} has a NetworkPolicy for {}", target.display_name());
@@ -123,6 +120,57 @@ async fn check_other_policies(
         target.display_name()
     );
     Err(InjectionError::permanent(reason::INVALID_SPEC, message))
+}
+
+/// Returns the first matching policy in the namespace of an object.
+async fn find_policy(
+    object: &ObjectClient,
+    matches: impl Fn(&NetworkPolicy) -> bool,
+) -> Result<Option<NetworkPolicy>, ApiFailure> {
+    let policies: Api<NetworkPolicy> = Api::namespaced(object.client.clone(), &object.namespace);
+    let mut pages = Pages::new(&policies, ListParams::default(), usize::MAX);
+    while let Some(page) = pages.next().await? {
+        if let Some(policy) = page.into_iter().find(&matches) {
+            return Ok(Some(policy));
+        }
+    }
+    Ok(None)
+}
+
+/// Describes a change by another client after which the policy of a fault may no longer block the traffic. Returns `None` if the object
+/// is not a policy, or if no such change is known.
+pub(super) async fn find_change(
+    ctx: &FaultContext<'_>,
+    entry: &JournalEntry,
+    client: &ObjectClient,
+    object: &DynamicObject,
+) -> Option<String> {
+    let resource = &client.kind.resource;
+    if resource.api_version != "networking.k8s.io/v1" || resource.kind != "NetworkPolicy" {
+        return None;
+    }
+    if object.meta().generation > Some(1) {
+        return Some(format!("{} was changed by another client", client.display_name()));
+    }
+    // The policy of a `resource` fault has no pod as its target.
+    if entry.target.kind != "Pod" {
+        return None;
+    }
+    let title = entry.target.title();
+    let labels = ctx.resolve(&entry.target).await.ok()?.get().await.ok()??.metadata.labels.unwrap_or_default();
+    if !selects(&object.clone().try_parse().ok()?, &labels) {
+        return Some(format!("the labels of {title} have changed, so {} no longer selects it", client.display_name()));
+    }
+    let allows_traffic = |policy: &NetworkPolicy| {
+        let has_rules =
+            |spec: &NetworkPolicySpec| spec.ingress.iter().flatten().count() + spec.egress.iter().flatten().count() > 0;
+        policy.labels().get(label::INJECTION_UID) != Some(&ctx.injection.uid)
+            && policy.meta().uid != object.meta().uid
+            && policy.spec.as_ref().is_some_and(has_rules)
+            && selects(policy, &labels)
+    };
+    let other = find_policy(client, allows_traffic).await.ok()??;
+    Some(format!("NetworkPolicy {} now allows traffic of {title}", other.name_any()))
 }
 
 /// Returns a description of the injection that created a policy, see [`ActiveInjection::describe_for`]. Only a policy in the namespace

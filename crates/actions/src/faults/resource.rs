@@ -4,7 +4,8 @@ use kube::{Resource, ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
 use super::{
-    FaultContext, FaultKind, InjectionError, TOO_SLOW, injected, injection_failure, read_failure, revert_failure,
+    FaultContext, FaultKind, InjectionError, TOO_SLOW, injected, injection_failure, network_policy, read_failure,
+    revert_failure,
 };
 use soak_api::{
     failureinjection::{FaultObject, JournalEntry, ObjectRef, RevertAction},
@@ -165,7 +166,11 @@ fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
 }
 
 /// Returns how the fault ended, or `None` while it is active.
-pub(super) async fn check(ctx: &FaultContext<'_>, fault_object: &FaultObject) -> Option<EntryObservation> {
+pub(super) async fn check(
+    ctx: &FaultContext<'_>,
+    entry: &JournalEntry,
+    fault_object: &FaultObject,
+) -> Option<EntryObservation> {
     let target = ctx.resolve(&fault_object.object).await.ok()?;
     let title = target.display_name();
     let exists = |object: &DynamicObject| {
@@ -176,10 +181,7 @@ pub(super) async fn check(ctx: &FaultContext<'_>, fault_object: &FaultObject) ->
         return Some(EntryObservation::Ended { by_client: true, message });
     };
     // Controllers can change the spec of other kinds without ending the fault.
-    let is_policy =
-        fault_object.object.api_version == "networking.k8s.io/v1" && fault_object.object.kind == "NetworkPolicy";
-    if is_policy && object.meta().generation > Some(1) {
-        let message = format!("{title} was changed by another client");
+    if let Some(message) = network_policy::find_change(ctx, entry, &target, &object).await {
         return Some(EntryObservation::Ended { by_client: true, message });
     }
     check_failure_condition(ctx, &title, &object).or_else(|| match evaluate_object(&title, &object) {
