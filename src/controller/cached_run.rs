@@ -21,7 +21,7 @@ use super::{
 use soak_api::{
     SoakRun, SoakSchedule, limits,
     names::{FINALIZER, reason},
-    status::RunPhase,
+    status::{RunPhase, SoakRunStatus},
 };
 use soak_engine::schedule::RunObservation;
 use soak_plan::template;
@@ -40,6 +40,16 @@ pub(super) struct ReadMetadata {
     finalizers: Option<Vec<String>>,
     owner_references: Vec<OwnerReference>,
     annotations: ReadAnnotations,
+}
+
+impl ReadMetadata {
+    /// Returns the controlling owner if it has the kind `K`.
+    fn controller<K: Resource<DynamicType = ()>>(&self) -> Option<&OwnerReference> {
+        let owner = self.owner_references.iter().find(|it| it.controller == Some(true))?;
+        let has_kind = owner.kind == K::kind(&()) && owner.api_version.split('/').next() == Some(&*K::group(&()));
+        // The API server doesn't limit the length of these fields.
+        (has_kind && owner.api_version.len() + owner.name.len() + owner.uid.len() <= 512).then_some(owner)
+    }
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -116,11 +126,7 @@ impl From<Received> for CachedRun {
 
 impl ScheduledRun {
     fn of(metadata: &ReadMetadata, spec: &RawJson, status: &SelectedFields) -> Option<Self> {
-        let kind = SoakSchedule::kind(&());
-        let group = |it: &&OwnerReference| it.api_version.split('/').next() == Some(&*SoakSchedule::group(&()));
-        let mut owners = metadata.owner_references.iter().filter(|it| it.controller == Some(true) && it.kind == kind);
-        // The API server doesn't limit the length of these fields.
-        let owner = owners.find(group).filter(|owner| owner.name.len() + owner.uid.len() <= 512)?;
+        let owner = metadata.controller::<SoakSchedule>()?;
         Some(Self {
             name: owner.name.clone(),
             uid: owner.uid.clone(),
@@ -166,6 +172,11 @@ impl CachedRun {
             spec: limits::parse(&*self.spec)?,
             status: serde_json::from_str(&self.status)?,
         })
+    }
+
+    /// Returns the parsed status, or `None` if it is missing or invalid.
+    pub fn parse_status(&self) -> Option<SoakRunStatus> {
+        serde_json::from_str(&self.status).ok()
     }
 
     /// Returns the memory that a reconcile needs for the spec, in bytes.
@@ -255,6 +266,7 @@ impl SpecPool {
 impl From<ReadMetadata> for ObjectMeta {
     fn from(read: ReadMetadata) -> Self {
         Self {
+            owner_references: read.controller::<SoakRun>().map(|run| vec![run.clone()]),
             name: read.name,
             namespace: read.namespace,
             uid: read.uid,

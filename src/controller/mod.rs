@@ -197,7 +197,13 @@ impl Operator {
         });
         // Each controller has its own task, so that a flood of events for one kind doesn't delay the others.
         let mut controllers = JoinSet::new();
-        controllers.spawn(injection::run(ctx.clone(), settings.clone(), injection_wakeups, shutdown.clone()));
+        controllers.spawn(injection::run(
+            ctx.clone(),
+            settings.clone(),
+            store.clone(),
+            injection_wakeups,
+            shutdown.clone(),
+        ));
         controllers.spawn(schedule::run(ctx.clone(), settings.namespace.clone(), owned, shutdown.clone()));
         controllers.spawn(template_status::run(ctx.clone(), settings.namespace, shutdown.clone()));
         let gauges = tokio::spawn(update_run_gauges(store.clone(), ctx.clone()));

@@ -14,7 +14,7 @@ use kube::{
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-use crate::support::{Namespace, Operator, script, wait_for};
+use crate::support::{Namespace, Operator, is_running, script, wait_for};
 use soak_api::{
     FailureInjection,
     failureinjection::{EntryState, InjectionPhase, RevertAction},
@@ -270,6 +270,28 @@ async fn network_policy_is_rejected_if_cluster_does_not_enforce_it() {
         .await;
     let message = wait_until(&namespace, "isolate", InjectionPhase::Failed).await.status.unwrap().message;
     assert!(message.contains("this cluster does not enforce NetworkPolicies"), "{message}");
+    namespace.delete().await;
+}
+
+/// The test creates the injection as a leader does that was paused just before its request.
+#[tokio::test]
+async fn injection_of_finished_step_attempt_injects_no_fault() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    create_map(&namespace, "settings").await;
+    let target = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "settings"});
+    let template = json!({"target": target, "patch": {"patch": {"data": {"a": "b"}}}, "duration": "1s"});
+    let steps =
+        json!([{"name": "fault", "inject": {"template": template}}, {"name": "rest", "sleep": {"duration": "1h"}}]);
+    namespace.create_run("run", json!({"cycles": 1, "phases": [{"name": "p", "steps": steps}]})).await;
+    namespace.wait_until("run", "the second step", |run| is_running(run, "rest")).await;
+    let api = injections(&namespace);
+    let mut late = api.list(&ListParams::default()).await.unwrap().items.remove(0);
+    (late.metadata.name, late.metadata.resource_version) = (Some("late".into()), None);
+    api.create(&PostParams::default(), &late).await.unwrap();
+    let status =
+        wait_for("a reason", || async { api.get("late").await.ok()?.status.filter(|it| !it.reason.is_empty()) }).await;
+    assert_eq!((status.phase, status.reason.as_str()), (InjectionPhase::Pending, "StepNotActive"));
     namespace.delete().await;
 }
 

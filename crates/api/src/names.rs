@@ -177,6 +177,8 @@ pub mod reason {
         pub const SCHEDULED: &str = "Scheduled";
         /// The kill switch is on, or the operator has not read it yet. Active faults are reverted, and no new ones are injected.
         pub const HALTED: &str = "Halted";
+        /// An injection belongs to a run, but the step attempt that created it is not active.
+        pub const STEP_NOT_ACTIVE: &str = "StepNotActive";
         /// No object matches the target of an injection.
         pub const NO_MATCHING_TARGET: &str = "NoMatchingTarget";
         /// An injection, or the run of a schedule, did not start in time.

@@ -35,14 +35,13 @@ pub(super) fn check(history: &History, violations: &mut Vec<Violation>) {
         let is_owned = |object: &&Version| owner(object) == Some(run[0].uid());
         let pods: Vec<&Version> = history.first_versions("pods").filter(is_owned).collect();
         check_intents(&pods, &intents, violations);
-        // A delayed request can create the pod of a lost attempt, and the operator deletes it. It must not create an injection.
+        // A delayed request can create the pod of a lost attempt, and the operator deletes it. The injection of such an attempt must
+        // not store a journal.
         check_lost_attempts(&run, &pods, false, violations);
-        check_lost_attempts(
-            &run,
-            &history.first_versions("failureinjections").filter(is_owned).collect::<Vec<_>>(),
-            true,
-            violations,
-        );
+        let has_journal =
+            |it: &&Version| it.resource == "failureinjections" && it.object["status"]["journal"][0].is_object();
+        let injections: Vec<&Version> = history.versions.iter().filter(has_journal).filter(is_owned).collect();
+        check_lost_attempts(&run, &injections, true, violations);
         check_deletion(&run, &intents, violations);
     }
 }
@@ -182,7 +181,9 @@ mod tests {
         );
         let late = sample::pod(3, "a", 1);
         assert!(violated_rules(vec![intent.clone(), sample::run(2, second.clone()), late.clone()]).is_empty());
-        let late = Version { resource: "failureinjections", ..late };
+        let mut late = Version { resource: "failureinjections", ..late };
+        assert!(violated_rules(vec![intent.clone(), sample::run(2, second.clone()), late.clone()]).is_empty());
+        late.object["status"]["journal"] = json!([{}]);
         assert_eq!(violated_rules(vec![intent, sample::run(2, second), late]), ["S1"]);
     }
 

@@ -298,6 +298,9 @@ impl InjectionReconciler<'_> {
             let message = "The operator has not read the kill switch yet".into();
             return TargetSearch::NotYet { reason: reason::HALTED.into(), message };
         }
+        if let Some(message) = self.find_inactive_step() {
+            return TargetSearch::NotYet { reason: reason::STEP_NOT_ACTIVE.into(), message };
+        }
         let identity = self.identity();
         let cluster = match cluster {
             Ok(cluster) => cluster,

@@ -23,7 +23,7 @@ use kube::{
 use tracing::{Instrument, info, info_span};
 
 use super::{
-    ControllerContext,
+    CachedRun, ControllerContext,
     backoff::Backoff,
     cached_content,
     cached_object::Cached,
@@ -73,6 +73,7 @@ pub(super) struct InjectionContext {
     settings: faults::FaultSettings,
     caches: Caches<InjectionCache>,
     store: Store<CachedInjection>,
+    runs: Store<CachedRun>,
     /// Client for the injections of all watched namespaces, used when the cache may be outdated.
     api: Api<CachedInjection>,
     kill_switch: KillSwitch,
@@ -88,6 +89,7 @@ impl InjectionContext {
         controller: Arc<ControllerContext>,
         settings: faults::FaultSettings,
         store: Store<CachedInjection>,
+        runs: Store<CachedRun>,
         api: Api<CachedInjection>,
         kill_switch: KillSwitch,
     ) -> Self {
@@ -98,6 +100,7 @@ impl InjectionContext {
             settings,
             caches: Caches::default(),
             store,
+            runs,
             api,
             kill_switch,
             preparation_permits: FairSemaphore::new(MAX_PREPARING),
@@ -109,6 +112,7 @@ impl InjectionContext {
 pub(super) async fn run(
     ctx: Arc<ControllerContext>,
     settings: super::OperatorSettings,
+    runs: Store<CachedRun>,
     wakeups: Wakeups<FailureInjection>,
     shutdown: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
@@ -133,7 +137,7 @@ pub(super) async fn run(
         futures::stream::iter(active)
     });
     let context =
-        InjectionContext::new(ctx, settings.faults, store.clone(), watch::api(client, namespace), kill_switch);
+        InjectionContext::new(ctx, settings.faults, store.clone(), runs, watch::api(client, namespace), kill_switch);
     reconcile::run(Arc::new(context), store, watched, futures::stream::select(wakes, all_injections), shutdown).await;
 }
 
@@ -353,7 +357,14 @@ mod tests {
         let (settings, client) = (faults::FaultSettings::default(), controller.client.clone());
         let max_active = settings.limits.max_active;
         let (store, api) = (reflector::store().0, Api::all(client.clone()));
-        let ctx = InjectionContext::new(controller, settings, store, api, kill_switch::watch(client, "own").1);
+        let ctx = InjectionContext::new(
+            controller,
+            settings,
+            store,
+            reflector::store().0,
+            api,
+            kill_switch::watch(client, "own").1,
+        );
         let turns = |namespace: &str| {
             let status = json!({"journal": [JournalEntry::default()]});
             let active = json!({"metadata": {"namespace": namespace}, "spec": {}, "status": status});

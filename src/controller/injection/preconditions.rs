@@ -1,23 +1,28 @@
-//! Checks before a fault is injected: whether the injection is up to date, and whether it conflicts with another
-//! injection.
+//! Checks before a fault is injected: whether the injection is up to date, whether its step is active, and whether it conflicts with
+//! another injection.
 
 use std::time::{Duration, Instant};
 
 use kube::{
-    Api, ResourceExt,
+    Api, Resource, ResourceExt,
     api::{ListParams, VersionMatch},
+    runtime::reflector::ObjectRef,
 };
 
 use super::{
     super::{
         cached_object::Cached,
+        observe::live_steps,
         reconcile::{ReconcileError, api_error},
     },
     InjectionReconciler,
 };
 use soak_api::FailureInjection;
 use soak_net::pages::Pages;
-use soak_plan::injection::{ActiveInjection, claims, find_conflict};
+use soak_plan::{
+    injection::{ActiveInjection, claims, find_conflict},
+    names::attempt_name,
+};
 
 /// Time for which a confirmed version is not read again. Otherwise, with a slow API server, the time until the
 /// injection would exceed [`MAX_DECISION_AGE`](soak_actions::faults::MAX_DECISION_AGE).
@@ -43,6 +48,29 @@ impl InjectionReconciler<'_> {
         }
         self.confirmed_at = Some(sent);
         Ok(())
+    }
+
+    /// Returns a message if a run controls the injection, but the step attempt that created it is not active.
+    ///
+    /// A paused leader or a delayed request can create the injection after the run has given up that attempt and started the next one.
+    pub(super) fn find_inactive_step(&self) -> Option<String> {
+        let owner = self.injection.owner_references().first()?;
+        let run = self.ctx.runs.get(&ObjectRef::new(&owner.name).within(&self.injection.namespace()?));
+        let steps = run.filter(|run| run.meta().uid.as_ref() == Some(&owner.uid)).and_then(|run| {
+            // The watch can be behind the last write of the run.
+            match self.ctx.controller.caches.get(&owner.uid).latest(run.meta()) {
+                Some(latest) => latest.status.as_ref().map(live_steps),
+                None => run.parse_status().as_ref().map(live_steps),
+            }
+        });
+        let name = self.injection.name_any();
+        let is_active = steps.iter().flatten().any(|step| attempt_name(&owner.name, &owner.uid, step) == name);
+        (!is_active).then(|| {
+            format!(
+                "Run {} has no active step for this injection; to inject the fault without the run, remove metadata.ownerReferences",
+                owner.name
+            )
+        })
     }
 
     /// Returns the conflict if another injection already affects a field of the journal.

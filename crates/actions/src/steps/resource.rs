@@ -17,7 +17,7 @@ use super::{
 };
 use soak_api::{
     names::{label, reason},
-    step::{DeleteAfter, ResourceRef, ResourceStep},
+    step::{Action, DeleteAfter, ResourceRef, ResourceStep},
 };
 use soak_net::cluster::{
     access::Permission,
@@ -38,9 +38,10 @@ pub(super) async fn manifest(ctx: &StepContext<'_>, step: &ResourceStep) -> Resu
         && target.kind.namespaced
         && target.namespace == ctx.run.namespace
     {
-        // The controllers of some kinds set themselves as the controlling owner.
+        // The controllers of some kinds set themselves as the controlling owner. An injection that a run controls starts only while its
+        // step is active.
         let mut owner = owner;
-        owner["controller"] = json!(false);
+        owner["controller"] = json!(matches!(ctx.step.action, Action::Inject(_)));
         if let Some(owners) = manifest["metadata"].get_mut("ownerReferences").and_then(Value::as_array_mut) {
             owners.push(owner);
         } else {
