@@ -334,7 +334,7 @@ pub(super) struct Baseline {
     /// Name of the run to compare with.
     #[arg(id = "baseline", long, value_name = "RUN", conflicts_with = "selector", value_parser = parse_run)]
     pub(super) run: Option<String>,
-    /// Label selector of the runs to compare with. The latest successful runs are combined.
+    /// Label selector of the runs to compare with. The latest successful runs that started before this one are combined.
     #[arg(long = "baseline-selector", value_name = "SELECTOR")]
     pub(super) selector: Option<String>,
     /// Number of runs to combine.

@@ -421,7 +421,7 @@ fn ignore_missing_records(records: Result<RunRecords, CliError>) -> Result<Optio
     }
 }
 
-/// Returns the runs with which a report is compared: one run, or the latest successful runs that match a selector, without `run` itself.
+/// Returns the runs with which a report is compared: one run, or the latest successful runs that match a selector and started before `run`.
 async fn read_baseline(cluster: &Cluster, run: &str, options: Baseline) -> Result<Option<RunRecords>, CliError> {
     if let Some(name) = options.run {
         return Ok(Some(read_records(cluster, &name, None).await?));
@@ -429,9 +429,12 @@ async fn read_baseline(cluster: &Cluster, run: &str, options: Baseline) -> Resul
     let Some(selector) = options.selector else { return Ok(None) };
     let mut successful = cluster.list_runs(&selector).await?;
     successful.retain(|it| it.status.as_ref().is_some_and(|status| status.phase == RunPhase::Succeeded));
-    successful.sort_by_key(|it| it.status.as_ref().and_then(|status| status.started_at));
+    let started_at = |run: &SoakRun| run.status.as_ref().and_then(|status| status.started_at);
+    let start = started_at(&cluster.get_run(run).await?);
+    successful.retain(|it| start.is_none() || started_at(it) < start);
+    successful.sort_by_key(started_at);
     let mut runs = Vec::new();
-    for name in successful.iter().rev().filter_map(|it| it.metadata.name.as_deref()).filter(|name| *name != run) {
+    for name in successful.iter().rev().filter_map(|it| it.metadata.name.as_deref()) {
         if runs.len() == usize::from(options.last) {
             break;
         }
@@ -440,7 +443,7 @@ async fn read_baseline(cluster: &Cluster, run: &str, options: Baseline) -> Resul
     runs.reverse();
     let none = || {
         CliError::NoRecords(format!(
-            "no other successful run in namespace {} matches the selector {selector}",
+            "no earlier successful run in namespace {} matches the selector {selector}",
             cluster.namespace()
         ))
     };

@@ -5,6 +5,7 @@
 
 use super::{document::Report, records::RunRecords};
 use soak_api::{
+    names::reason,
     records::{CycleRecord, StepRecord},
     status::{CheckStatus, Failure, Outcome, RunPhase, SectionKind, StepState},
 };
@@ -55,10 +56,19 @@ pub(super) fn test_suites<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<Te
         RunPhase::Inconclusive | RunPhase::Aborted => Outcome::Inconclusive,
         _ => return suites,
     };
-    let has_succeeded = outcome == Outcome::Succeeded;
+    let by_criteria = [
+        reason::CRITERIA_MET,
+        reason::CRITERIA_NOT_MET,
+        reason::INCONCLUSIVE,
+        reason::NO_BASELINE,
+        reason::FAILURE_POLICY_EXCEEDED,
+        reason::SETUP_FAILED,
+        reason::CLEANUP_FAILED,
+    ]
+    .contains(&verdict.reason.as_str());
     let mut cases: Vec<TestCase<'_>> = report.checks.iter().map(|check| check_case(&check.status)).collect();
     let mut outcomes = run.sections().map(|it| it.outcome).chain(report.checks.iter().map(|it| it.status.outcome));
-    if !outcomes.any(|outcome| (outcome == Outcome::Succeeded) == has_succeeded) {
+    if !by_criteria || !outcomes.any(|it| it == outcome) {
         cases.push(TestCase {
             phase: None,
             name: "(run)",

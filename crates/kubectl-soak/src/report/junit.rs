@@ -19,7 +19,8 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> Result<String, Report
     for suite in test_suites(report, run) {
         junit.add_test_suite(render_suite(report, &suite));
     }
-    Ok(junit.to_string()?)
+    // XML forbids these characters, which a log can contain.
+    Ok(junit.to_string()?.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}"))
 }
 
 fn render_suite(report: &Report, TestSuite { section, cases }: &TestSuite<'_>) -> JunitSuite {

@@ -156,6 +156,17 @@ fn tolerated_failures_are_visible_in_all_formats() {
 }
 
 #[test]
+fn test_results_name_reason_of_run_that_cycles_do_not_explain() {
+    let records = run("tonight", FAILING);
+    let mut report = create_report(&records, None);
+    (report.verdict.phase, report.verdict.reason) = (RunPhase::Failed, "DeadlineExceeded".into());
+    report.verdict.message = "a\u{ffff}b".into();
+    let files = render_files(&report, &records, None).unwrap();
+    let junit = file(&files, "junit.xml");
+    assert!(junit.contains("DeadlineExceeded") && !junit.contains('\u{ffff}'));
+}
+
+#[test]
 fn shares_are_omitted_if_records_are_missing() {
     let mut records = run("tonight", FAILING);
     records.cycles.remove(0);
