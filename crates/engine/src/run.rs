@@ -59,6 +59,9 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     clock_skew::correct(plan, status, context.now);
     clusters::update_status(plan, status, context);
     monitor::advance(plan, status, context);
+    if status.termination.is_none() {
+        checks::store_extremes(plan, status, context);
+    }
     let pending = status.records.pending_upload.len();
     records::remove_uploaded(status, context);
     for round in 0..=MAX_ADVANCES {

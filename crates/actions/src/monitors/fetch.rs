@@ -32,32 +32,20 @@ use soak_plan::{
     monitor::{MAX_SUBJECTS, MonitorPlan, Source, Subject},
 };
 
-/// Maximum duration of an evaluation.
-const MAX_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Returns the maximum duration of an evaluation. It must end before the next one starts, except for `podUsage`, which can need several
-/// requests.
-pub(super) fn timeout(plan: &MonitorPlan) -> Duration {
-    if matches!(plan.source, Source::PodUsage(_)) {
-        return MAX_TIMEOUT;
-    }
-    plan.interval.as_std().clamp(Duration::from_secs(1), MAX_TIMEOUT)
-}
-
 /// Fetches the data of one monitor, and keeps its watch.
 pub(super) struct Fetcher {
     /// Whether the monitor reads the resource usage. It is not part of the objects, so changes of pods say nothing about it.
     is_usage: bool,
     ctx: MonitorContext,
     cluster: watch::Receiver<MonitorCluster>,
-    timeout: Duration,
+    request_timeout: Duration,
     listing: Option<Listing>,
 }
 
 impl Fetcher {
     pub(super) fn new(plan: &MonitorPlan, ctx: &MonitorContext, cluster: watch::Receiver<MonitorCluster>) -> Self {
         let is_usage = matches!(plan.source, Source::PodUsage(_));
-        Self { is_usage, ctx: ctx.clone(), cluster, timeout: timeout(plan), listing: None }
+        Self { is_usage, ctx: ctx.clone(), cluster, request_timeout: plan.request_timeout(), listing: None }
     }
 
     /// Waits until a watched object or the cluster of the monitor changes.
@@ -185,7 +173,7 @@ impl Fetcher {
             async move { Ok(send(&request, networks).await) }.boxed()
         };
         let started = Instant::now();
-        let response = tokio::time::timeout(self.timeout.mul_f64(0.9), request).await;
+        let response = tokio::time::timeout(self.request_timeout, request).await;
         let millis = u32::try_from(started.elapsed().as_millis()).unwrap_or(u32::MAX);
         let timed_out = response.is_err();
         // A failed request is a result that the monitor evaluates. Only a forbidden request is an error of the monitor.

@@ -238,7 +238,7 @@ async fn evaluate(
     fetcher: &mut Fetcher,
 ) -> Result<Option<Vec<SubjectEvaluation>>, MonitorError> {
     let slot = EVALUATION_SLOTS.acquire(&ctx.namespace).await;
-    let timeout = fetch::timeout(plan);
+    let timeout = plan.timeout();
     let data = tokio::time::timeout(timeout, fetcher.fetch(&plan.source)).await;
     let subjects: Option<Vec<Subject>> = match data {
         Ok(data) => data.map_err(MonitorError)?,

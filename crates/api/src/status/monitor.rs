@@ -119,6 +119,12 @@ pub struct Alerts {
     /// Time at which the next cycle started to wait for an evaluation of the monitors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cycle_due_at: Option<DateTime<Utc>>,
+    /// Time at which the operator writes the status again. If it is down then, the downtime counts from this time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renew_at: Option<DateTime<Utc>>,
+    /// Time for which no monitor ran since the first cycle started, because the operator was down, in milliseconds.
+    #[serde(default)]
+    pub downtime_milliseconds: i64,
     /// Whether alerts are missing, because there were too many.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub truncated: bool,

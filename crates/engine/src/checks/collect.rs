@@ -15,6 +15,7 @@ use soak_plan::{
 };
 
 /// Samples of a check.
+#[derive(Default)]
 pub(super) struct CheckSamples {
     pub(super) values: Samples,
     /// Divisors of a ratio.

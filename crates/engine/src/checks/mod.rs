@@ -50,6 +50,32 @@ pub(super) fn add_cycle(plan: &Plan, cycle: &SectionStatus, status: &mut SoakRun
     update_results(plan, status, context);
 }
 
+/// Stores samples of monitors that fail a `Min` or `Max` check. Other samples are stored after the cycle, so a restart loses them.
+pub(super) fn store_extremes(plan: &Plan, status: &mut SoakRunStatus, context: &Context<'_>) {
+    let Some(first_cycle_at) = status.alerts.as_ref().and_then(|alerts| alerts.first_cycle_at) else { return };
+    for check in plan.criteria.checks.iter().filter(|check| matches!(check.metric.source, MetricSource::Monitor(_))) {
+        let failing_sample = |samples: &CheckSamples| match check.statistic {
+            Statistic::Min => samples.values.min().filter(|value| *value < check.range.min),
+            Statistic::Max => samples.values.max().filter(|value| *value > check.range.max),
+            _ => None,
+        };
+        let state = status.checks.get_or_insert_default();
+        let mut new = CheckSamples::default();
+        new.add_monitor(
+            check,
+            context.observations,
+            state.period.unwrap_or((first_cycle_at, first_cycle_at)),
+            i64::MAX,
+        );
+        let Some(value) = failing_sample(&new) else { continue };
+        let mut stored = CheckSamples::load(check, state);
+        if failing_sample(&stored).is_none() {
+            stored.values.sketch.record(value);
+            stored.store(check, state);
+        }
+    }
+}
+
 /// Evaluates all checks, including the samples that monitors have taken since the latest cycle.
 pub(super) fn update_results(plan: &Plan, status: &mut SoakRunStatus, context: &Context<'_>) {
     let Some(mut state) = status.checks.take() else { return };

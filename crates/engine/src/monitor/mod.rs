@@ -9,7 +9,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 use serde_json::{Value, json};
 
 use super::{Context, clusters, faults, run};
@@ -32,6 +32,11 @@ use soak_plan::{
 
 /// Maximum time that a cycle waits for an evaluation of its monitors.
 const EVALUATION_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
+
+/// Minimum time between two status writes that show that the monitors are running.
+const MIN_RENEWAL_INTERVAL: TimeDelta = TimeDelta::seconds(5);
+/// Maximum time between two of these writes.
+pub(super) const MAX_RENEWAL_INTERVAL: TimeDelta = TimeDelta::minutes(5);
 
 /// Number of buckets for the samples of a monitor in the status.
 pub const STATUS_BUCKETS: usize = 24;
@@ -111,6 +116,9 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     if let Some(cycle) = status.current_section.as_ref().filter(|it| it.section == SectionKind::Cycle) {
         alerts.first_cycle_at.get_or_insert(cycle.started_at);
     }
+    if status.termination.is_none() && plan.monitors.iter().any(affects_verdict) {
+        measure_downtime(&mut alerts, context);
+    }
     let observations = context.observations;
     for monitor in &plan.monitors {
         if let Some(observation) = observations.monitors.get(&monitor.name) {
@@ -126,6 +134,20 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     }
     update_summary(&mut alerts);
     status.alerts = Some(alerts);
+}
+
+/// Adds the time for which the operator was down. To know that time, the operator writes the status at intervals of 5 % of the run.
+fn measure_downtime(alerts: &mut Alerts, context: &mut Context<'_>) {
+    let Some(first_cycle_at) = alerts.first_cycle_at else { return };
+    if alerts.renew_at.is_some_and(|at| !context.has_reached(at)) {
+        return;
+    }
+    if let Some((due_at, restarted_at)) = alerts.renew_at.zip(context.observations.since) {
+        let downtime = (restarted_at.min(context.now) - due_at).num_milliseconds().max(0);
+        alerts.downtime_milliseconds = alerts.downtime_milliseconds.saturating_add(downtime);
+    }
+    let interval = ((context.now - first_cycle_at) / 20).clamp(MIN_RENEWAL_INTERVAL, MAX_RENEWAL_INTERVAL);
+    context.wake(*alerts.renew_at.insert((context.now + interval).trunc_subsecs(3)));
 }
 
 fn update_alerts(
@@ -277,14 +299,18 @@ pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<Monitor
         let current =
             latest.filter(|it| it.resolved_at.is_none()).map_or(0, |it| failed_milliseconds(alerts, it.since, end));
         let earlier = alerts.monitors.iter().find(|it| it.name == monitor.name).map_or(0, |it| it.failed_milliseconds);
-        (earlier.saturating_add(current), monitor.name.clone(), latest)
+        (earlier.saturating_add(current).saturating_add(alerts.downtime_milliseconds), monitor.name.clone(), latest)
     };
-    let monitors = plan.monitors.iter().filter(|monitor| monitor.is_checked || can_fail_cycle(monitor));
+    let monitors = plan.monitors.iter().filter(|monitor| affects_verdict(monitor));
     let (milliseconds, name, latest) = monitors.map(gap).filter(|gap| gap.0 > 0).max_by_key(|gap| gap.0)?;
     let percent =
         (milliseconds.saturating_mul(100) / (end - alerts.first_cycle_at?).num_milliseconds().max(1)).min(100);
     let share = if percent == 0 { "less than 1".to_owned() } else { percent.to_string() };
-    let cause = latest.map_or_else(String::new, |alert| format!(": {}", alert.cause));
+    let cause = match latest {
+        _ if alerts.downtime_milliseconds > milliseconds / 2 => ": the operator was down".to_owned(),
+        Some(alert) => format!(": {}", alert.cause),
+        None => String::new(),
+    };
     let message = format!("monitor {name} could not be evaluated for {share}% of the run{cause}");
     Some(MonitorGap { is_long: percent >= 50, message })
 }
@@ -427,6 +453,10 @@ fn request_evaluation(monitor: &str, at: DateTime<Utc>, context: &mut Context<'_
         context.request(Effect::EvaluateMonitor(monitor.to_owned(), at));
     }
     is_behind
+}
+
+fn affects_verdict(monitor: &MonitorPlan) -> bool {
+    monitor.is_checked || can_fail_cycle(monitor)
 }
 
 fn can_fail_cycle(monitor: &MonitorPlan) -> bool {

@@ -366,3 +366,14 @@ fn checks_include_value_that_fires_alert_between_intervals() {
     assert_eq!(observation.extra_sketches[0].1.max(), Some(9.0));
     assert!(observation.sketches.is_empty() && observation.regular_series.total().is_none(), "other statistics");
 }
+
+#[test]
+fn threshold_that_no_request_can_exceed_is_rejected() {
+    let error = |interval: &str| {
+        let mut spec = spec(1, check(json!({"metric": "monitors.m", "statistic": "P99", "max": "2s"})));
+        spec["monitors"] = json!([{"name": "m", "interval": interval, "http": {"url": "http://shop"}}]);
+        parse(spec).err().map(|error| error.problem)
+    };
+    assert!(error("1s").is_some_and(|problem| problem.starts_with("must be below 900ms, the timeout of monitor m")));
+    assert_eq!(error("3s"), None);
+}

@@ -118,6 +118,22 @@ impl MonitorPlan {
         matches!(self.source, Source::Resource(_) | Source::PodHealth(_))
     }
 
+    /// Returns the maximum duration of an evaluation. It must end before the next one starts, except for `podUsage`, which can need
+    /// several requests.
+    pub fn timeout(&self) -> std::time::Duration {
+        let (shortest, longest) = (Duration::from_secs(1).as_std(), Duration::from_secs(10).as_std());
+        if matches!(self.source, Source::PodUsage(_)) {
+            longest
+        } else {
+            self.interval.as_std().clamp(shortest, longest)
+        }
+    }
+
+    /// Returns the maximum duration of the request of an `http` monitor. The rest of the evaluation must fit into [`Self::timeout`].
+    pub fn request_timeout(&self) -> std::time::Duration {
+        self.timeout() * 9 / 10
+    }
+
     /// Returns the time between two samples. For checks, watched objects are sampled every second, which needs no requests.
     pub const fn sample_interval(&self) -> Duration {
         if self.is_checked && self.is_watching() { Duration::from_secs(1) } else { self.interval }

@@ -126,6 +126,9 @@ impl Metrics<'_> {
         };
         let unlimited = Range { min: f64::NEG_INFINITY, max: f64::INFINITY };
         let range = parse_range([min, max], unlimited, unit, path)?;
+        if let Some(problem) = self.explain_unreachable_max(&metric.source, *statistic, range.max) {
+            return Err(invalid("max", &problem));
+        }
         let accepted =
             accept.as_ref().map(|it| parse_accepted(it, range, unit, &format!("{path}.accept"))).transpose()?;
         let min_samples = min_samples.unwrap_or(statistic.min_samples()).into();
@@ -177,6 +180,20 @@ impl Metrics<'_> {
             }
         };
         Ok(MetricPlan { name: name.into(), source, unit })
+    }
+
+    /// Returns why a check of response times could not fail, even if the server never responds.
+    fn explain_unreachable_max(self, source: &MetricSource, statistic: Statistic, max: f64) -> Option<String> {
+        let monitor = self.monitors.iter().find(|monitor| Some(&*monitor.name) == source.monitor())?;
+        let is_duration = matches!(monitor, MonitorPlan { source: Source::Http(_), value: None, .. })
+            && (statistic.quantile().is_some() || [Statistic::Max, Statistic::Mean].contains(&statistic));
+        let timeout = monitor.request_timeout().as_secs_f64() * 1_000.0;
+        (is_duration && max.is_finite() && max >= timeout).then(|| {
+            format!(
+                "must be below {timeout}ms, the timeout of monitor {}; an interval of 10s or more allows 9s",
+                monitor.name
+            )
+        })
     }
 
     /// Returns why a statistic can't be computed from a metric.

@@ -161,6 +161,30 @@ fn run_is_inconclusive_if_required_monitor_never_works() {
 }
 
 #[test]
+fn downtime_of_operator_counts_as_gap_of_monitor() {
+    for (minutes, phase) in [(20, RunPhase::Succeeded), (40, RunPhase::Inconclusive)] {
+        let mut monitors = two_monitors();
+        monitors[0]["alerts"][0]["policy"] = "FailCycle".into();
+        let mut world = start(json!({"cycles": 1, "monitors": monitors}));
+        world.evaluate(1, Some(1.0));
+        world.restarted_at = Some(at(60 * minutes));
+        world.evaluate(60 * minutes, Some(1.0));
+        let status = world.run_for(HOUR * 2);
+        assert!(status.phase == phase && status.message.contains("the operator was down"), "{}", status.message);
+    }
+}
+
+#[test]
+fn sample_that_fails_check_survives_restart() {
+    let check = json!({"name": "c", "metric": "monitors.m", "statistic": "Max", "max": 5});
+    let mut world = start(json!({"cycles": 1, "monitors": two_monitors(), "criteria": {"checks": [check]}}));
+    world.evaluate(5, Some(9.0));
+    world.monitors.clear();
+    world.evaluate(6, Some(1.0));
+    assert_eq!(world.run_for(HOUR * 2).phase, RunPhase::Failed);
+}
+
+#[test]
 fn verdict_mentions_monitor_that_failed_and_recovered() {
     for (minutes, phase, share) in [(20, RunPhase::Succeeded, "33%"), (40, RunPhase::Inconclusive, "66%")] {
         let mut monitors = two_monitors();
