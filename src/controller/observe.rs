@@ -248,6 +248,7 @@ pub fn step_context<'a>(
         settings: &ctx.step_settings,
         has_external_writes: plan.has_external_writes(),
         started_at: step.started_at.unwrap_or_default(),
+        has_started: step.has_started,
         stop_requested_at: step.stop_requested_at,
     })
 }

@@ -437,6 +437,25 @@ async fn apply_waits_for_deletion_and_does_not_delete_existing_object() {
 }
 
 #[tokio::test]
+async fn apply_does_not_change_which_run_deletes_object() {
+    let namespace = namespace().await;
+    let _operator = Operator::start(&namespace);
+    let apply = |name: &str| json!({"name": name, "apply": {"manifest": map(name, &json!({"v": "1"}))}});
+    let resource =
+        json!({"manifest": map("kept", &json!({"v": "1"})), "successCondition": "true", "deleteAfter": "Never"});
+    let sleep = json!({"name": "sleep", "sleep": {"duration": "1h"}});
+    let steps = json!([{"name": "create", "resource": resource}, apply("kept"), apply("shared"), sleep]);
+    namespace.create_run("first", json!({"phases": [phase("work", steps)]})).await;
+    namespace.wait_until("first", "created its objects", |run| crate::support::is_running(run, "sleep")).await;
+    namespace.create_run("second", json!({"phases": [phase("work", json!([apply("shared")]))]})).await;
+    namespace.wait_until_finished("second").await;
+    namespace.patch_run("first", json!({"abort": true})).await;
+    namespace.wait_until_finished("first").await;
+    assert_eq!((data(&namespace, "kept").await, data(&namespace, "shared").await), (Some(json!({"v": "1"})), None));
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn background_pods_get_stop_signal_and_grace_period() {
     let namespace = namespace().await;
     let _operator = Operator::start(&namespace);

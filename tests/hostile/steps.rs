@@ -73,6 +73,7 @@ pub fn execute(step: &Value, copies: usize, object: &Value) -> Vec<StepObservati
             kubeconfig: None,
             settings: &StepSettings { helper_image: Some("helper".into()), ..StepSettings::default() },
             has_external_writes: false,
+            has_started: false,
             started_at: clock::now(),
             stop_requested_at: None,
         };

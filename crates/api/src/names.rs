@@ -60,6 +60,8 @@ pub mod label {
     pub const REQUESTED_BY: &str = "soak.dev/requested-by";
     /// Name of the schedule that created the run.
     pub const SCHEDULE: &str = "soak.dev/schedule";
+    /// Annotation with the value `Never` on the object of a `resource` step that the run doesn't delete.
+    pub const DELETE_AFTER: &str = "soak.dev/delete-after";
     /// Annotation of a run with its scheduled time.
     pub const SCHEDULED_AT: &str = "soak.dev/scheduled-at";
     /// Annotation on the NetworkPolicy of an injection with the reason why the effect is not verified.

@@ -36,6 +36,7 @@ pub(super) fn correct(plan: &Plan, status: &mut SoakRunStatus, now: DateTime<Utc
     if let Some(alerts) = &mut status.alerts {
         limit_all(alerts.monitors.iter_mut().map(|monitor| &mut monitor.series_end), now);
         limit_all([&mut alerts.first_cycle_at, &mut alerts.cycle_due_at], now);
+        limit_all([&mut alerts.renew_at], now + super::monitor::MAX_RENEWAL_INTERVAL);
         for alert in &mut alerts.items {
             limit(&mut alert.since, now);
             limit_all([&mut alert.clear_since], now);
@@ -60,15 +61,11 @@ fn limit_all<'a>(times: impl IntoIterator<Item = &'a mut Option<DateTime<Utc>>>,
 }
 
 fn correct_phase(plan: &PhasePlan, phase: &mut PhaseStatus, now: DateTime<Utc>) {
-    // Only a retry has a start time in the future.
-    let pause = match &plan.retry {
-        Some(retry) if phase.attempt > 1 => backoff(retry.backoff.as_chrono(), phase.attempt - 1),
-        _ => TimeDelta::zero(),
-    };
     limit(&mut phase.first_started_at, now);
-    limit(&mut phase.started_at, now + pause);
+    limit(&mut phase.started_at, now);
+    limit_all([&mut phase.finished_at], now);
     if let (Some(deadline), Some(timeout)) = (&mut phase.deadline, plan.timeout) {
-        limit(deadline, now + pause + timeout.as_chrono());
+        limit(deadline, now + timeout.as_chrono());
     }
     for (step_plan, step) in plan.steps.iter().zip(&mut phase.steps) {
         correct_step(step_plan, step, now);

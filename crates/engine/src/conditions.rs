@@ -145,6 +145,11 @@ fn describe_activity(plan: Option<&Plan>, status: &SoakRunStatus, observations: 
         if let Some(step) = describe_active_step(plan, status, section) {
             return step;
         }
+        if let Some((phase, failure)) = section.phases.last().and_then(|it| Some((it, it.failure.as_ref()?))) {
+            let message =
+                format!("Attempt {} of phase {} did not succeed: {}", phase.attempt, phase.name, failure.message);
+            return text::cut(&message, 1_024);
+        }
     }
     status
         .recent_cycles

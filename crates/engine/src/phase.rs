@@ -62,8 +62,9 @@ pub(super) fn new(plan: &PhasePlan, at: DateTime<Utc>) -> PhaseStatus {
     }
 }
 
-/// Resets a failed phase for its next attempt at `at`. The attempt numbers of steps continue, so that pod names are unique.
+/// Resets a failed phase for its next attempt, which starts at `at`. The attempt numbers of steps continue, so that pod names are unique.
 pub(super) fn start_retry(plan: &PhasePlan, phase: &mut PhaseStatus, at: DateTime<Utc>) {
+    let failed_at = phase.finished_at.unwrap_or(at);
     phase.attempt += 1;
     phase.started_at = at;
     phase.deadline = plan.timeout.map(|timeout| at + timeout.as_chrono());
@@ -71,11 +72,11 @@ pub(super) fn start_retry(plan: &PhasePlan, phase: &mut PhaseStatus, at: DateTim
     (phase.finished_at, phase.outcome) = (None, None);
     for status in &mut phase.steps {
         match (status.state, &failure) {
-            (StepState::Failed, _) => step::record_failed_attempt(status, at),
+            (StepState::Failed, _) => step::record_failed_attempt(status, failed_at),
             // No step has failed, so the timeout of the phase would not be visible in the record.
             (StepState::Stopped, Some(failure)) => {
                 (status.reason, status.message) = (failure.reason.clone(), failure.message.clone());
-                step::record_failed_attempt(status, at);
+                step::record_failed_attempt(status, failed_at);
             }
             _ => {}
         }
@@ -107,6 +108,10 @@ pub(super) fn advance(
         return;
     }
     if phase.failure.is_none() {
+        // A step can have failed while the operator was down, before the section had to stop.
+        if section.stop_reason.is_some() && is_searching_after_restart(plan, phase, &section.key, context) {
+            return;
+        }
         phase.failure = find_failure(plan, phase, section, context);
         plan.rules.classify_unclassified(phase.failure.as_mut());
     }
@@ -119,9 +124,6 @@ pub(super) fn advance(
             let outcome = if interrupted { Outcome::Inconclusive } else { Outcome::Failed };
             finish(plan, phase, outcome, context);
         }
-        return;
-    }
-    if !context.has_reached(phase.started_at) {
         return;
     }
     let has_started = phase.steps.iter().any(|step| step.state != StepState::Waiting || step.attempt > 0);
@@ -251,14 +253,50 @@ fn find_failure(
     section: &SectionContext<'_>,
     context: &mut Context<'_>,
 ) -> Option<Failure> {
-    if let Some(failure) = section.stop_reason {
-        return Some(failure.clone());
+    let interruption = section.stop_reason.cloned().or_else(|| check_timeout(plan, phase, section, context));
+    if plan.continue_on_failure {
+        return interruption;
     }
-    if !plan.continue_on_failure
-        && let Some(failed) = plan.find_failed_step(&phase.steps)
-    {
-        return Some(failure_of_step(failed));
+    // The first failure decides, even if its parallel group has not finished.
+    let failed = if interruption.is_some() {
+        let has_failed =
+            |(plan, step): &(&StepPlan, &StepStatus)| step.state == StepState::Failed && !plan.continue_on_failure;
+        plan.steps.iter().zip(&phase.steps).find(has_failed).map(|(_, step)| step)
+    } else {
+        plan.find_failed_step(&phase.steps)
+    };
+    failed.map(failure_of_step).or(interruption).or_else(|| find_late_retry(plan, &phase.steps))
+}
+
+/// Returns the failure of a background step whose retry was not ready before the later steps finished.
+fn find_late_retry(plan: &PhasePlan, steps: &[StepStatus]) -> Option<Failure> {
+    let last = plan.groups.iter().rfind(|group| !group.background && !group.independent)?;
+    if !is_complete(last, plan, steps) {
+        return None;
     }
+    let is_retrying = |(plan, step): &(&StepPlan, &StepStatus)| {
+        let is_down = step.state == StepState::Waiting || step.state == StepState::Active && !step.ready;
+        plan.background && plan.timing.is_none() && !plan.continue_on_failure && step.failed_attempts > 0 && is_down
+    };
+    let (_, step) = plan.steps.iter().zip(steps).take(last.steps.start).find(is_retrying)?;
+    let failed = step.previous_attempts.iter().rfind(|attempt| attempt.reason != reason::ATTEMPT_LOST)?;
+    let message =
+        format!("step {}: {}; the other steps finished before its retry was ready", step.name, failed.message);
+    Some(Failure {
+        reason: failed.reason.clone(),
+        message: soak_api::text::cut(&message, soak_api::text::MESSAGE),
+        transient: failed.transient,
+        exit_code: failed.exit_code,
+        ..Failure::default()
+    })
+}
+
+fn check_timeout(
+    plan: &PhasePlan,
+    phase: &PhaseStatus,
+    section: &SectionContext<'_>,
+    context: &mut Context<'_>,
+) -> Option<Failure> {
     // Deadlines do not apply to a suspended run. They are extended when it resumes.
     if let Some(deadline) = phase.deadline.filter(|_| !section.suspended)
         && context.has_reached(deadline)
@@ -295,15 +333,21 @@ pub(super) fn may_have_finished(
 
 /// Returns whether the operator still searches for the result of a step after a restart or an outage of the API server.
 fn is_searching_steps(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &Context<'_>) -> bool {
-    let Some(since) = context.observations.since else { return false };
     // The engine executes some steps itself, and needs no observation of them.
+    let is_observed =
+        |(plan, step): (&StepPlan, &StepStatus)| step.state == StepState::Active && !plan.action.is_internal();
+    let is_outdated = context.observations.since.is_some() && context.outdated_until().is_some();
+    is_outdated && plan.steps.iter().zip(&phase.steps).any(is_observed)
+        || is_searching_after_restart(plan, phase, section, context)
+}
+
+/// Returns whether the operator has not yet found a step that started before its restart.
+fn is_searching_after_restart(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &Context<'_>) -> bool {
+    let Some(since) = context.observations.since else { return false };
     let searched = plan.steps.iter().zip(&phase.steps).filter(|(step_plan, _)| !step_plan.action.is_internal());
     searched.map(|(_, step)| step).any(|step| {
-        let observation = context.observations.steps.get(&attempt_key(plan, step, section));
-        let is_outdated = step.state == StepState::Active && context.outdated_until().is_some();
-        is_outdated
-            || step.started_at.is_some_and(|started| started < since)
-                && observation == Some(&StepObservation::Searching)
+        step.started_at.is_some_and(|started| started < since)
+            && context.observations.steps.get(&attempt_key(plan, step, section)) == Some(&StepObservation::Searching)
     })
 }
 

@@ -132,13 +132,12 @@ fn advance_phases(
     let Some(outcome) = current.outcome else { return };
     let finished_at = current.finished_at.unwrap_or(context.now);
     let failure = current.failure.clone().unwrap_or_default();
-    let allowed_retry = phase_plan.retry.as_ref().filter(|retry| {
-        cause.is_none()
-            && current.attempt <= retry.limit
-            && step::is_condition_met(retry.when.as_ref(), &failure, scope)
-    });
-    if outcome == Outcome::Failed && allowed_retry.is_none() && hold::is_wanted(plan, section.section, status, context)
-    {
+    let allowed_retry = phase_plan
+        .retry
+        .as_ref()
+        .filter(|retry| current.attempt <= retry.limit && step::is_condition_met(retry.when.as_ref(), &failure, scope));
+    let is_retried = allowed_retry.is_some() && cause.is_none();
+    if outcome == Outcome::Failed && !is_retried && hold::is_wanted(plan, section.section, status, context) {
         objects::extend_phase_objects(status);
     }
     let following = plans.iter().skip_while(|plan| plan.name != phase_plan.name).skip(1);
@@ -161,12 +160,15 @@ fn advance_phases(
         // A section whose last phase has succeeded has finished in time.
         section.failure = section.failure.take().or(cause.filter(|_| !is_last));
     } else {
-        if let Some(retry) = allowed_retry {
-            let at = context.now + backoff(retry.backoff.as_chrono(), current.attempt);
-            phase::start_retry(phase_plan, current, at);
-            let _ = context.has_reached(at);
+        if let Some(retry) = allowed_retry.filter(|_| is_retried) {
+            // The status keeps the failed attempt until then, so that an interruption records it.
+            if context.has_reached(finished_at + backoff(retry.backoff.as_chrono(), current.attempt)) {
+                phase::start_retry(phase_plan, current, context.now);
+            }
             return;
         }
+        // A failure that a retry could have repaired doesn't decide the section.
+        let failure = cause.filter(|_| allowed_retry.is_some()).unwrap_or(failure);
         let message = format!("{}: {}", current.name, failure.message);
         section.failure.get_or_insert(Failure { message, ..failure });
     }

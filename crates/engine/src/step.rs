@@ -108,7 +108,10 @@ pub(super) fn start(
     step.outputs.clear();
     let object_cluster = step.cluster.as_deref().filter(|_| !plan.action.runs_on_operator_cluster());
     match super::objects::tracked_object(plan, &key, object_cluster, scope, context) {
-        Ok(Some(object)) => {
+        // Another attempt can create an object with the same name.
+        Ok(Some(object))
+            if tracked.iter().all(|other| soak_plan::object_key(other) != soak_plan::object_key(&object)) =>
+        {
             if tracked.len() >= MAX_TRACKED_OBJECTS {
                 return fail(
                     step,
@@ -119,12 +122,9 @@ pub(super) fn start(
                     context.now,
                 );
             }
-            // Another attempt can create an object with the same name.
-            if !tracked.iter().any(|other| soak_plan::object_key(other) == soak_plan::object_key(&object)) {
-                tracked.push(object);
-            }
+            tracked.push(object);
         }
-        Ok(None) => {}
+        Ok(_) => {}
         Err(message) => return fail(step, reason::INVALID_EXPRESSION, &message, context.now),
     }
     if plan.action.is_internal() {
@@ -532,7 +532,10 @@ fn is_caused_by_stop(action: &Action, failure: &Failure, exit_code: Option<i32>)
             .contains(&failure.reason.as_str()),
         // Pods are stopped by their deadline, so the pod reports a timeout.
         Some(0) => failure.reason == reason::TIMEOUT,
-        Some(code) => STOPPED_EXIT_CODES.contains(&code) && failure.reason != reason::OOM_KILLED,
+        // Other reasons mean that the pod was evicted, deleted or out of memory.
+        Some(code) => {
+            STOPPED_EXIT_CODES.contains(&code) && [reason::TIMEOUT, reason::NON_ZERO_EXIT].contains(&&*failure.reason)
+        }
     }
 }
 

@@ -35,6 +35,10 @@ pub fn section_scope(plan: &Plan, run: &SoakRun, status: &SoakRunStatus, section
             json!({"outcome": phase.outcome, "attempt": phase.attempt, "durationMilliseconds": duration}),
         );
         for step in &phase.steps {
+            // Until a step starts, its name refers to the step of an earlier phase.
+            if step.state == StepState::Waiting && step.started_at.is_none() && steps.contains_key(&step.name) {
+                continue;
+            }
             let value = json!({
                 "outputs": step.outputs,
                 "state": step.state,

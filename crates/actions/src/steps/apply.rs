@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kube::api::DynamicObject;
+use kube::{ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
 use super::{
@@ -105,6 +105,8 @@ async fn apply_unless_deleted(
     }
     if let Some(delete_after) = delete_after(before.as_ref(), &ctx.run.uid, step.delete_after) {
         add_metadata(&mut manifest, creation_labels(ctx, delete_after), vec![(label::CREATED_BY, ctx.run.uid.clone())]);
+    } else if let Some(before) = &before {
+        keep_creator(&mut manifest, before);
     }
     drop(before);
     match target.patch(PatchKind::Apply { force: step.force }, None, &manifest, WriteMode::Normal).await {
@@ -116,6 +118,15 @@ async fn apply_unless_deleted(
         }
         Err(failure) => Ok(Some(handle_failure(target, &failure).await)),
     }
+}
+
+/// Copies the metadata that identifies another run as the creator of an object. All runs share a field manager, so the API server would
+/// remove it, and that run would no longer delete the object.
+fn keep_creator(manifest: &mut Value, before: &DynamicObject) {
+    let Some(creator) = created_by(before) else { return };
+    let copy = |name| Some((name, before.labels().get(name)?.clone()));
+    let labels = [label::RUN, label::RUN_UID, label::RUN_ATTEMPT, label::CYCLE].into_iter().filter_map(copy);
+    add_metadata(manifest, labels.collect(), vec![(label::CREATED_BY, creator.to_owned())]);
 }
 
 /// Returns when the run deletes an object that it applies, or `None` if the run didn't create the object. The step that created the
@@ -137,9 +148,10 @@ pub(super) fn created_by(object: &DynamicObject) -> Option<&str> {
     object.metadata.annotations.as_ref()?.get(label::CREATED_BY).map(String::as_str)
 }
 
-/// Returns whether the run that created an object also deletes it. [`creation_labels`] adds the run attempt only to such objects.
+/// Returns whether the run that created an object also deletes it. [`creation_labels`] adds the run attempt only to such objects. A
+/// `resource` step always needs that label, so it marks other objects with an annotation.
 pub(super) fn is_tracked(object: &DynamicObject) -> bool {
-    object.metadata.labels.as_ref().is_some_and(|labels| labels.contains_key(label::RUN_ATTEMPT))
+    object.labels().contains_key(label::RUN_ATTEMPT) && !object.annotations().contains_key(label::DELETE_AFTER)
 }
 
 fn is_being_deleted(object: &DynamicObject) -> bool {

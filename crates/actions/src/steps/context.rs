@@ -92,6 +92,8 @@ pub struct StepContext<'a> {
     pub has_external_writes: bool,
     /// Time at which the intent to start the attempt was stored.
     pub started_at: DateTime<Utc>,
+    /// Whether the status says that the attempt has taken effect in the cluster.
+    pub has_started: bool,
     /// Time at which the attempt was requested to stop.
     pub stop_requested_at: Option<DateTime<Utc>>,
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{
     StepKind,
-    context::{StartedStep, StepContext, StepHandle, failed_request, retry_or_fail, running},
+    context::{StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
     object::{ObjectError, WatchedObject, render_reference, watched_object},
     permissions::ObjectAccess,
 };
@@ -27,12 +27,19 @@ const FIRST_REQUEST_WINDOW: TimeDelta = TimeDelta::seconds(10);
 /// not delete its replacement.
 fn is_replacement(ctx: &StepContext<'_>, object: &DynamicObject) -> bool {
     let created = object.metadata.creation_timestamp.as_ref().and_then(convert_time);
+    // The time of the creation has only whole seconds.
     created.is_some_and(|created| created > ctx.started_at)
+        || ctx.has_started && object.metadata.deletion_timestamp.is_none()
 }
 
-fn watch_deletion(lease: Option<Lease>, object: &DynamicObject) -> StartedStep {
+/// Returns the observation of a step whose request has succeeded.
+fn deleting(ctx: &StepContext<'_>, message: String) -> StepObservation {
+    StepObservation::Running { since: Some(ctx.started_at), message }
+}
+
+fn watch_deletion(ctx: &StepContext<'_>, lease: Option<Lease>, object: &DynamicObject) -> StartedStep {
     let handle = StepHandle { lease, uid: Some(uid(object).to_owned()), ..StepHandle::default() };
-    StartedStep::with_handle(running("the object is being deleted"), handle)
+    StartedStep::with_handle(deleting(ctx, "the object is being deleted".into()), handle)
 }
 
 impl StepKind for DeleteStep {
@@ -61,7 +68,7 @@ impl StepKind for DeleteStep {
             Err(failure) => return retry_or_fail(&failure).await,
         };
         match target.delete_by_uid(uid(&object), None).await {
-            Ok(()) if self.wait => watch_deletion(lease, &object),
+            Ok(()) if self.wait => watch_deletion(ctx, lease, &object),
             Ok(()) => StartedStep::finished(StepResult::succeeded()),
             // The object may be deleted already. `begin` would report it as missing, so `resume` checks the result.
             Err(failure) if failure.ambiguous => StartedStep::without_handle(StepObservation::Unknown),
@@ -84,7 +91,7 @@ impl StepKind for DeleteStep {
                 }
                 match self.wait.then(|| ctx.watch(&target)).transpose() {
                     Ok(None) => StartedStep::finished(StepResult::succeeded()),
-                    Ok(lease) => watch_deletion(lease, &object),
+                    Ok(lease) => watch_deletion(ctx, lease, &object),
                     Err(failure) if failure.class == Class::Transient => {
                         StartedStep::without_handle(StepObservation::Unknown)
                     }
@@ -97,7 +104,7 @@ impl StepKind for DeleteStep {
         }
     }
 
-    fn observe(&self, _ctx: &StepContext<'_>, handle: &StepHandle, _now: DateTime<Utc>) -> StepObservation {
+    fn observe(&self, ctx: &StepContext<'_>, handle: &StepHandle, _now: DateTime<Utc>) -> StepObservation {
         let (Some(lease), Some(uid)) = (&handle.lease, &handle.uid) else { return StepObservation::Unknown };
         match watched_object(lease) {
             WatchedObject::Object(object) if object["metadata"]["uid"] == **uid => {
@@ -107,11 +114,14 @@ impl StepKind for DeleteStep {
                     .flatten()
                     .filter_map(Value::as_str)
                     .collect();
-                running(if finalizers.is_empty() {
-                    "the object is being deleted".to_owned()
-                } else {
-                    format!("waiting for finalizers: {}", finalizers.join(", "))
-                })
+                deleting(
+                    ctx,
+                    if finalizers.is_empty() {
+                        "the object is being deleted".to_owned()
+                    } else {
+                        format!("waiting for finalizers: {}", finalizers.join(", "))
+                    },
+                )
             }
             WatchedObject::Object(_) => StepObservation::Finished(StepResult::succeeded()),
             WatchedObject::Unavailable(observation) => observation,
@@ -139,7 +149,7 @@ mod tests {
     use crate::steps::test_context::with_step;
 
     /// Resumes a `delete` step for a ConfigMap after a restart. `object` is the state on the server.
-    async fn resume_delete_step(object: Option<Value>) -> StepObservation {
+    async fn resume_delete_step(object: Option<Value>, has_started: bool) -> StepObservation {
         let serve = move |_: &str, path: &str| match path {
             "/api/v1" => Some(json!({"kind": "APIResourceList", "groupVersion": "v1", "resources": [
                 {"name": "configmaps", "singularName": "", "kind": "ConfigMap", "namespaced": true, "verbs": ["list", "watch"]}]})),
@@ -150,22 +160,26 @@ mod tests {
         };
         let step = json!({"delete": {"ignoreNotFound": false,
             "objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "twice"}}});
-        with_step(step, serve, async |ctx| crate::steps::resume(ctx).await.observation).await
+        with_step(step, serve, async |ctx| crate::steps::resume(&StepContext { has_started, ..*ctx }).await.observation)
+            .await
     }
 
     #[tokio::test]
     async fn step_that_deleted_object_before_restart_succeeds() {
-        assert_eq!(resume_delete_step(None).await, StepObservation::Finished(StepResult::succeeded()));
+        assert_eq!(resume_delete_step(None, false).await, StepObservation::Finished(StepResult::succeeded()));
         let mut object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "twice", "uid": "a"}});
-        assert_eq!(resume_delete_step(Some(object.clone())).await, StepObservation::Absent, "not deleted yet");
+        assert_eq!(resume_delete_step(Some(object.clone()), false).await, StepObservation::Absent, "not deleted yet");
+        let replaced = resume_delete_step(Some(object.clone()), true).await;
+        assert_eq!(replaced, StepObservation::Finished(StepResult::succeeded()), "replaced within a second");
         object["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
-        assert!(matches!(resume_delete_step(Some(object)).await, StepObservation::Running { .. }));
+        assert!(matches!(resume_delete_step(Some(object), true).await, StepObservation::Running { .. }));
     }
 
     #[tokio::test]
     async fn replacement_is_not_deleted_after_quick_restart() {
         let metadata = json!({"name": "twice", "uid": "b", "creationTimestamp": clock::now() + TimeDelta::hours(1)});
-        let resumed = resume_delete_step(Some(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})));
+        let resumed =
+            resume_delete_step(Some(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})), false);
         assert_eq!(resumed.await, StepObservation::Finished(StepResult::succeeded()));
     }
 }

@@ -59,9 +59,7 @@ impl StepKind for HttpStep {
             }
             Ok(Err(RequestFailure { reason, message, transient: true })) => StepResult::transient(reason, message),
             Ok(Err(RequestFailure { reason, message, transient: false })) => StepResult::failed(reason, message),
-            Err(_) => {
-                StepResult::transient(reason::TIMEOUT, format!("no complete response within {}", ctx.step.timeout))
-            }
+            Err(_) => StepResult::failed(reason::TIMEOUT, format!("no complete response within {}", ctx.step.timeout)),
         })
     }
 

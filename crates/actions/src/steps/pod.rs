@@ -209,7 +209,9 @@ impl StepKind for PodStep {
                 delete_pod(ctx.cluster, ctx.run, &name, &pod.uid).await
             };
         }
-        if pod.active_deadline_seconds == Some(1) || pod.deletion_timestamp.is_some() {
+        // A deadline would hide that the pod is already being evicted or deleted.
+        let is_disrupted = pod.condition("DisruptionTarget").is_some_and(|condition| condition.is_true);
+        if pod.active_deadline_seconds == Some(1) || pod.deletion_timestamp.is_some() || is_disrupted {
             return Ok(());
         }
         let Ok(target) = pod_client(ctx).await else {

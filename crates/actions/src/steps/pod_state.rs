@@ -40,7 +40,9 @@ pub(super) fn evaluate(pod: &PodSummary, stopping: bool, now: DateTime<Utc>) -> 
         }
         // If the container of a stopped step fails by itself, its exit code is more useful than a timeout.
         let failed_by_itself = stopping && terminated.exit_code != 0 && !terminated.was_killed();
-        let timed_out = !failed_by_itself && !matches!(deadline, Deadline::NotReached);
+        // The operator deletes a pod that doesn't stop in time.
+        let was_stopped = stopping && pod.deletion_timestamp.is_some() && pod.active_deadline_seconds == Some(1);
+        let timed_out = !failed_by_itself && (was_stopped || !matches!(deadline, Deadline::NotReached));
         return StepObservation::Finished(with_pod(pod, main_container_result(pod, &terminated, timed_out)));
     }
     if let Some(failure) = pod_result(pod).filter(|_| !is_ending(pod)) {

@@ -32,7 +32,9 @@ const DELETION_CHECKS: (u32, Duration) = (40, Duration::from_millis(500));
 /// Returns a client for the attempt's object, and its manifest.
 pub(super) async fn manifest(ctx: &StepContext<'_>, step: &ResourceStep) -> Result<(ObjectClient, Value), ObjectError> {
     let (target, mut manifest) = prepare(ctx, &step.manifest, Some(ctx.attempt_name())).await?;
-    add_metadata(&mut manifest, ctx.labels(), ctx.annotations());
+    let mut annotations = ctx.annotations();
+    annotations.extend((step.delete_after == DeleteAfter::Never).then(|| (label::DELETE_AFTER, "Never".to_owned())));
+    add_metadata(&mut manifest, ctx.labels(), annotations);
     if let Some(owner) = ctx.owner_reference()
         && step.delete_after != DeleteAfter::Never
         && target.kind.namespaced

@@ -51,6 +51,7 @@ pub(super) async fn with_step<T>(
         settings: &StepSettings::default(),
         has_external_writes: false,
         started_at: clock::now(),
+        has_started: false,
         stop_requested_at: None,
     };
     act(&ctx).await

@@ -96,6 +96,7 @@ async fn run_checks(
                 kubeconfig: plan.clusters.secret_ref(&cluster_name),
                 settings,
                 has_external_writes: false,
+                has_started: false,
                 started_at: clock::now(),
                 stop_requested_at: None,
             });

@@ -343,3 +343,61 @@ fn downtime_of_operator_does_not_skip_cleanup_or_finally() {
         assert_eq!(status.phase, RunPhase::Succeeded, "{}", status.message);
     }
 }
+
+#[test]
+fn first_failure_decides_although_its_group_is_interrupted() {
+    let group = json!({"name": "g", "failFast": false, "parallel": [pod("fails"), pod("hangs")]});
+    for interruption in [json!({"abort": true}), json!({})] {
+        let spec = json!({"phases": [{"name": "p", "timeout": "1m", "steps": [group]}]});
+        let mut world = World::new(spec).behavior("g/fails", &[FAILS]).behavior("g/hangs", &[Behavior::Runs]);
+        world.advance_seconds(5);
+        world.edit(interruption);
+        assert_eq!(world.run_for(HOUR).cycles.failed, 1);
+        world.check_failure("NonZeroExit: p: step g/fails");
+    }
+}
+
+#[test]
+fn step_that_failed_during_downtime_fails_aborted_cycle() {
+    let mut world = World::new(json!({})).behavior("say", &[Behavior::Fails(TimeDelta::seconds(5), 1)]);
+    world.advance_seconds(2);
+    world.now += HOUR;
+    world.restarted_at = Some(world.now);
+    world.step_observations.insert(world.live_step(), soak_plan::StepObservation::Searching);
+    world.edit(json!({"abort": true}));
+    world.settle();
+    world.step_observations.clear();
+    assert_eq!(world.run_for(HOUR).cycles.failed, 1);
+}
+
+#[test]
+fn phase_keeps_failed_attempt_until_its_retry_starts() {
+    let phase = json!({"name": "p", "retry": {"limit": 1, "backoff": "1m"}, "steps": [pod("first"), pod("say")]});
+    let mut world = World::new(json!({"phases": [phase]})).behavior("say", &[FAILS]);
+    world.advance_seconds(10);
+    assert_eq!([world.step("first").state, world.step("say").state], [StepState::Succeeded, StepState::Failed]);
+    world.edit(json!({"abort": true}));
+    assert_eq!(world.run_for(HOUR).cycles.inconclusive, 1);
+}
+
+#[test]
+fn background_step_must_be_ready_again_before_other_steps_finish() {
+    for (backoff, phase) in [("1s", RunPhase::Succeeded), ("1m", RunPhase::Failed)] {
+        let load = pod_with("load", &json!({"background": true, "retry": {"limit": 1, "backoff": backoff}}));
+        let spec = spec_with_steps(json!([load, {"name": "test", "sleep": {"duration": "15s"}}]));
+        let mut world = World::new(spec).behavior("load", &[FAILS, Behavior::Runs]);
+        assert_eq!(world.run_for(HOUR).phase, phase, "{backoff}");
+    }
+}
+
+#[test]
+fn evicted_background_pod_fails_although_it_was_stopped() {
+    let spec = spec_with_steps(json!([background("load"), pod("say")]));
+    let mut world = World::new(spec).behavior("load", &[Behavior::IgnoresStop]);
+    world.advance_seconds(5);
+    let evicted =
+        soak_plan::StepResult { exit_code: Some(143), ..soak_plan::StepResult::transient("Evicted", "drain") };
+    world.finish_step(world.live_step(), evicted);
+    world.advance_seconds(1);
+    world.check_failure("Evicted: work: step load");
+}

@@ -152,3 +152,15 @@ fn invalid_list_error_names_field() {
     let error = parse(steps("${item}")).unwrap_err().to_string();
     assert!(error.contains("unknown variable `item`"), "{error}");
 }
+
+#[test]
+fn later_step_with_name_of_list_does_not_hide_its_items() {
+    let list = json!({"name": "pods", "list": {"apiVersion": "v1", "kind": "Pod", "limit": 2}});
+    let phases =
+        json!([{"name": "a", "steps": [list]}, {"name": "b", "steps": [restart(json!({"step": "pods"})), list]}]);
+    let mut world = World::new(json!({"phases": phases}));
+    world.run_for(HOUR);
+    assert_eq!(created(&world), [("restart/1", 1), ("restart/2", 1)]);
+    let hidden = json!([{"name": "a", "steps": [list]}, {"name": "b", "steps": [pod("pods"), restart(json!({"step": "pods"}))]}]);
+    assert!(parse(json!({"phases": hidden})).unwrap_err().problem.contains("no such list step"));
+}

@@ -243,3 +243,19 @@ fn missing_permission_fails_run_after_five_minutes_and_unavailable_store_after_a
     // The cycle takes two seconds. The operator then tries to store its record for one hour, and the summary for another hour.
     assert_eq!(world.now - start, TimeDelta::seconds(2 + 2 * 3_600));
 }
+
+#[test]
+fn object_that_is_applied_again_counts_once() {
+    let items: Vec<String> = (0..soak_api::status::MAX_TRACKED_OBJECTS).map(|item| format!("m{item}")).collect();
+    let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "${item}"}});
+    let mut world = World::new(spec_with_steps(
+        json!([{"name": "s", "forEach": {"items": items}, "apply": {"manifest": manifest}}]),
+    ));
+    world.edit(json!({"cycles": 2}));
+    while world.reconcile() {
+        for (key, _) in live_attempts(&world.status()) {
+            world.finish_step(key, StepResult::succeeded());
+        }
+    }
+    assert_eq!(world.status().cycles.succeeded, 2);
+}

@@ -144,6 +144,8 @@ impl<'a> KnownNames<'a> {
     /// Allows references to `steps.NAME`, or to `steps["GROUP/MEMBER"]` for the member of a group.
     pub(super) fn add_step(&mut self, path: &str) {
         self.steps.insert(path.to_owned());
+        // The step hides a list with its name.
+        self.lists.remove(path);
     }
 
     /// Returns whether a template is being checked.

@@ -157,9 +157,6 @@ pub(super) fn parse_steps(
         }
         if parallel.is_empty() {
             plans.push(parse_single(names)?);
-            if let Some(list) = &body.list {
-                names.add_list(name, list.limit);
-            }
         } else {
             if ready_condition.is_some() {
                 return Err(PlanError::new(format!("{path}.readyCondition"), "a parallel group can't have this field"));
@@ -183,6 +180,9 @@ pub(super) fn parse_steps(
         // Members of a group can't refer to each other, so their names are added after the last member.
         for plan in &plans[first..] {
             names.add_step(&plan.path);
+        }
+        if let Some(list) = &body.list {
+            names.add_list(name, list.limit);
         }
         groups.push(StepGroup {
             steps: first..plans.len(),
