@@ -252,6 +252,43 @@ fn changes_immutable_data(operations: &[Value], object: &Value) -> bool {
     object["immutable"] == true && operations.iter().any(is_data)
 }
 
+/// Returns the result of a revert after which nothing is left to patch. `unreverted` is the object before the first patch.
+fn classify_revert(
+    entry: &JournalEntry,
+    fields: &[FieldChange],
+    unreverted: &Value,
+    object: &Value,
+    has_patched: bool,
+) -> EntryObservation {
+    if let Some(FieldChange { path, .. }) = find_left_behind(fields, unreverted, object) {
+        let message =
+            format!("another client renamed or changed a list item of {path}; restore its previous value yourself");
+        return EntryObservation::Irreversible { message };
+    }
+    let was_injected = entry.state == EntryState::Injected;
+    if was_injected && let Some(field) = fields.iter().find(|field| is_removed(field, unreverted)) {
+        let message = format!("another client removed {} of {}", field.path, entry.target.title());
+        return EntryObservation::Ended { by_client: true, message };
+    }
+    match run_merge(fields, || fields.iter().find(|field| is_overwritten(field, object))) {
+        Some(field) => EntryObservation::TargetModified {
+            message: format!("{} was changed by another client and keeps its value", field.path),
+        },
+        None if !has_patched && entry.state == EntryState::Planned => EntryObservation::NotInjected {
+            reason: reason::NOT_INJECTED.into(),
+            message: "the fault was never injected".into(),
+        },
+        None if was_injected && !has_patched => {
+            let message = match fields.iter().find(|field| field_state(field, object) == FieldState::Other) {
+                Some(field) => format!("{} was changed by another client and keeps its value", field.path),
+                None => "the previous values were already restored".into(),
+            };
+            EntryObservation::TargetModified { message }
+        }
+        None => EntryObservation::Reverted { message: String::new() },
+    }
+}
+
 pub(super) async fn revert(
     ctx: &FaultContext<'_>,
     entry: &JournalEntry,
@@ -285,31 +322,7 @@ pub(super) async fn revert(
             {
                 continue;
             }
-            let unreverted = unreverted.as_ref().unwrap_or(&object);
-            if let Some(FieldChange { path, .. }) = find_left_behind(fields, unreverted, &object) {
-                let message = format!(
-                    "another client renamed or changed a list item of {path}; restore its previous value yourself"
-                );
-                return EntryObservation::Irreversible { message };
-            }
-            let was_injected = entry.state == EntryState::Injected;
-            if was_injected && let Some(field) = fields.iter().find(|field| is_removed(field, unreverted)) {
-                let message = format!("another client removed {} of {}", field.path, entry.target.title());
-                return EntryObservation::Ended { by_client: true, message };
-            }
-            return match run_merge(fields, || fields.iter().find(|field| is_overwritten(field, &object))) {
-                Some(field) => EntryObservation::TargetModified {
-                    message: format!("{} was changed by another client and keeps its value", field.path),
-                },
-                None if !has_patched && entry.state == EntryState::Planned => EntryObservation::NotInjected {
-                    reason: reason::NOT_INJECTED.into(),
-                    message: "the fault was never injected".into(),
-                },
-                None if was_injected && !has_patched => {
-                    EntryObservation::TargetModified { message: "the previous values were already restored".into() }
-                }
-                None => EntryObservation::Reverted { message: String::new() },
-            };
+            return classify_revert(entry, fields, unreverted.as_ref().unwrap_or(&object), &object, has_patched);
         }
         // The object has not changed, so the API server rejects the previous values themselves.
         if rejected_version.as_ref() == Some(&object["metadata"]["resourceVersion"]) {

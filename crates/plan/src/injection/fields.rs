@@ -401,6 +401,10 @@ pub fn is_left_behind(change: &FieldChange, unreverted: &Value, object: &Value) 
 /// the fault has removed are still missing. This doesn't depend on how the revert has matched the items.
 fn has_remaining_value(before: &Value, after: &Value, reverted: &Value) -> bool {
     let [before, after, reverted] = [before, after, reverted].map(|it| it.as_array().map_or(&[][..], Vec::as_slice));
+    let replaced = find_replaced_items(before, after, reverted);
+    if !replaced.is_empty() {
+        return replaced.iter().any(|(index, at)| at.is_none() && reverted.contains(&after[*index]));
+    }
     let has_key_of_fault = |key: &&str| {
         let has = |items: &[Value], new: &Value| items.iter().any(|item| item[key] == new[key]);
         after.iter().any(|new| !new[key].is_null() && !has(before, new) && has(reverted, new))
@@ -635,6 +639,17 @@ fn revert_keyed_items<'a>(
 
 /// Reverts a fault in a list whose items have no key, such as the arguments of a container.
 fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: &mut bool) -> Vec<Value> {
+    let replaced = find_replaced_items(before, after, now);
+    if !replaced.is_empty() {
+        let mut items = now.to_vec();
+        for (index, at) in replaced {
+            match at {
+                Some(at) if now[at] == after[index] || now[at] == before[index] => items[at] = before[index].clone(),
+                _ => *overwritten = true,
+            }
+        }
+        return items;
+    }
     let count = |items: &[Value], item: &Value| items.iter().filter(|it| *it == item).count();
     let (added, removed) = (subtract(after, before), subtract(before, after));
     let mut items = now.to_vec();
@@ -725,6 +740,45 @@ fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: 
         }
     }
     items
+}
+
+/// Finds the items that a fault has replaced, by their options or their neighbors. A value such as `true` can't identify an item, because
+/// others can have it too. Returns each index in `after` with the index in `now`, if that is certain. The result is empty if the fault has
+/// added or removed items, or if only the values identify them.
+fn find_replaced_items(before: &[Value], after: &[Value], now: &[Value]) -> Vec<(usize, Option<usize>)> {
+    if before.len() != after.len() {
+        return Vec::new();
+    }
+    let find_once = |list: &[Value], part: &[Value]| {
+        let mut found = list.windows(part.len()).enumerate().filter(|(_, window)| *window == part);
+        found.next().filter(|_| found.next().is_none()).map(|(at, _)| at)
+    };
+    let by_option = |index: usize| {
+        if is_same_option(&before[index], &after[index]) {
+            let has_name = |(_, item): &(usize, &Value)| is_same_option(item, &after[index]);
+            let mut found = now.iter().enumerate().filter(has_name);
+            return found.next().filter(|_| found.next().is_none()).map(|(at, _)| at);
+        }
+        let option = &after[index.checked_sub(1)?..index];
+        let is_value = is_option(&option[0]) && option[0] == before[index - 1] && !is_option(&after[index]);
+        find_once(after, option).and(find_once(now, option)).map(|at| at + 1).filter(|at| is_value && *at < now.len())
+    };
+    let changed = (0..after.len()).filter(|index| before[*index] != after[*index]);
+    let found: Vec<_> = changed.map(|index| (index, by_option(index))).collect();
+    if found.iter().all(|(_, at)| at.is_some()) {
+        return found;
+    }
+    let is_ambiguous = |item: &Value| !item.is_object() && !is_option(item) && before.contains(item);
+    if !found.iter().any(|(index, _)| is_ambiguous(&after[*index])) {
+        return Vec::new();
+    }
+    let has_not_moved = |((old, new), item): ((&Value, &Value), &Value)| {
+        item == old || item == new || !before.contains(item) && !after.contains(item)
+    };
+    let is_in_place = now.len() == after.len() && before.iter().zip(after).zip(now).all(has_not_moved);
+    let start = now.windows(before.len()).position(|window| window == before).or_else(|| find_once(now, after));
+    let start = start.or(is_in_place.then_some(0));
+    found.into_iter().map(|(index, at)| (index, start.map(|start| start + index).or(at))).collect()
 }
 
 /// Reverts a fault in the arguments of a program. An option and its value stay together, because other options can have the same value.

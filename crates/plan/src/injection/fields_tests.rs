@@ -357,6 +357,39 @@ fn revert_has_one_operation_for_each_field() {
 }
 
 #[test]
+fn replaced_items_are_restored_although_other_items_have_same_value() {
+    let items = |text: &str| text.split(' ').map(Value::from).collect::<Vec<_>>();
+    for (before, after, now, expected) in [
+        (
+            "-a true -l x -r 3 -c false",
+            "-a false -l x -r 0 -c false",
+            "-a false -l y -r 0 -c false",
+            "-a true -l y -r 3 -c false",
+        ),
+        (
+            "-r true -l x -w false",
+            "-r false -l x -w true",
+            "-v -r false -l true -w true",
+            "-v -r true -l true -w false",
+        ),
+        ("-r=1 -l x -w 0", "-r=0 -l x -w 1", "-w 1 -l 1 -r=0", "-w 0 -l 1 -r=1"),
+        ("yes x no", "no x yes", "no y yes", "yes y no"),
+        ("1 2", "1 1", "0 1 1", "0 1 2"),
+    ] {
+        let field = FieldChange::new("/args".into(), Some(items(before).into()), Some(items(after).into()));
+        let (fields, mut object) = ([field], json!({"args": items(now)}));
+        assert_eq!(find_ended_field(&fields, &object), None, "{now}");
+        apply(&revert_operations(&fields, &object), &mut object);
+        assert_eq!(object["args"], json!(items(expected)), "{now}");
+        assert!(revert_operations(&fields, &object).is_empty() && !is_left_behind(&fields[0], &object), "{now}");
+        assert!(!is_overwritten(&fields[0], &object), "{now}");
+    }
+    let field = FieldChange::new("/args".into(), Some(items("yes x no").into()), Some(items("no x yes").into()));
+    let moved = json!({"args": items("no x y yes")});
+    assert!(is_left_behind(&field, &moved) && revert_operations(&[field], &moved).is_empty());
+}
+
+#[test]
 fn removed_item_returns_next_to_its_former_neighbors() {
     let items = |text: &str| text.split(' ').map(Value::from).collect::<Vec<_>>();
     let named = |text: &str| text.split(' ').map(|name| json!({"name": name})).collect::<Vec<_>>();
