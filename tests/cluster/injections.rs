@@ -296,6 +296,73 @@ async fn injection_of_finished_step_attempt_injects_no_fault() {
 }
 
 #[tokio::test]
+async fn fault_of_job_fails_with_job_and_ends_with_its_pods() {
+    let namespace = create_namespace().await;
+    namespace.allow("jobs", json!([{"apiGroups": ["batch"], "resources": ["jobs"], "verbs": ["*"]}])).await;
+    let _operator = start_operator(&namespace);
+    for (name, script) in [("fails", "exit 1"), ("runs", "sleep 600")] {
+        let container = json!({"name": "c", "image": "localhost/busybox:1", "imagePullPolicy": "Never", "command": ["sh", "-c", script]});
+        let pod =
+            json!({"spec": {"restartPolicy": "Never", "terminationGracePeriodSeconds": 3, "containers": [container]}});
+        let manifest = json!({"apiVersion": "batch/v1", "kind": "Job", "spec": {"backoffLimit": 0, "template": pod}});
+        inject(&namespace, name, json!({"resource": {"manifest": manifest}, "duration": "1h"})).await;
+    }
+    wait_until(&namespace, "fails", InjectionPhase::Failed).await;
+    let pods = || async { namespace.pods().list(&ListParams::default()).await.unwrap().items };
+    wait_for("the pod of the second Job", || async { pods().await.pop()?.status?.phase.filter(|it| it == "Running") })
+        .await;
+    let abort = Patch::Merge(json!({"spec": {"abort": true}}));
+    injections(&namespace).patch("runs", &PatchParams::default(), &abort).await.unwrap();
+    wait_until(&namespace, "runs", InjectionPhase::Recovered).await;
+    assert_eq!(pods().await, []);
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn restored_object_belongs_to_restored_owner() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    let uid = create_map(&namespace, "owner").await.uid();
+    let owners = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid}]);
+    namespace
+        .apply(
+            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "owned", "ownerReferences": owners}}),
+        )
+        .await;
+    for (name, duration, phase) in
+        [("owned", "1h", InjectionPhase::Injected), ("owner", "1s", InjectionPhase::Recovered)]
+    {
+        let target = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": name});
+        inject(&namespace, name, json!({"target": target, "delete": {"restore": true}, "duration": duration})).await;
+        wait_until(&namespace, name, phase).await;
+    }
+    let abort = Patch::Merge(json!({"spec": {"abort": true}}));
+    injections(&namespace).patch("owned", &PatchParams::default(), &abort).await.unwrap();
+    wait_until(&namespace, "owned", InjectionPhase::Recovered).await;
+    let maps: Api<ConfigMap> = Api::namespaced(namespace.client.clone(), &namespace.name);
+    let (owner, dependent) = (maps.get("owner").await.unwrap(), maps.get("owned").await.unwrap());
+    assert_eq!(Some(dependent.owner_references()[0].uid.clone()), owner.uid());
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn effect_whose_probe_never_responds_delays_fault() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    create_map(&namespace, "settings").await;
+    let target = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "settings"});
+    let effect = json!({"probe": {"url": "http://127.0.0.1:1", "successCondition": "response.status != 200"}});
+    let spec = json!({"target": target, "delete": {"restore": true}, "duration": "1h", "effect": effect});
+    inject(&namespace, "typo", spec).await;
+    let status = wait_for("a reason", || async {
+        injections(&namespace).get("typo").await.ok()?.status.filter(|it| !it.reason.is_empty())
+    })
+    .await;
+    assert_eq!(status.phase, InjectionPhase::Pending);
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn changed_network_policy_ends_fault() {
     let namespace = create_namespace().await;
     let rule = json!({"apiGroups": ["networking.k8s.io"], "resources": ["networkpolicies"], "verbs": ["get", "create", "delete"]});

@@ -29,7 +29,7 @@ use soak_plan::{
 /// Time for which a terminating target is checked every second, without a growing delay.
 const TERMINATION_CHECK_TIME: Duration = Duration::from_secs(10);
 
-/// Maximum duration of the checks of a fault and of its effect if the operator was down at the deadline. They delay the revert.
+/// Maximum duration of the last checks of a fault and of its effect. They delay the revert.
 const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Name of the search for targets in the cached backoffs.
@@ -185,10 +185,9 @@ impl InjectionReconciler<'_> {
         decided_at: Instant,
     ) -> bool {
         let (identity, journal, deadline) = (self.identity(), self.status().journal, self.status().deadline);
-        // Checks end at the deadline, but the check after an interruption of the operator starts later.
+        // Checks end at the deadline, but the last one starts then.
         let has_checked_fault = observations.has_checked_fault;
-        let is_last_check = has_checked_fault && observations.interrupted_at > deadline;
-        let deadline = if is_last_check { Some(soak_net::clock::now() + LAST_CHECK_TIMEOUT) } else { deadline };
+        let deadline = if has_checked_fault { Some(soak_net::clock::now() + LAST_CHECK_TIMEOUT) } else { deadline };
         let reverts = entries.iter().any(|(_, task)| *task == Task::Revert);
         let cluster = self.connect_cluster(&identity, reverts);
         let missing_cluster = match &cluster {

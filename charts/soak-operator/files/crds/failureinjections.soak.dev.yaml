@@ -1335,7 +1335,7 @@ spec:
                 nullable: true
                 type: string
               failureMessage:
-                description: Error because of which the injection failed.
+                description: Error because of which the injection failed, or could not start before it was aborted.
                 type: string
               fault:
                 default: ''

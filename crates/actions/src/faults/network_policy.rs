@@ -56,6 +56,11 @@ pub(super) async fn entries(
     let mut entries = Vec::new();
     for (index, pod) in targets.iter().enumerate() {
         let target = object_client(ctx, pod).await?;
+        if pod.data["spec"]["hostNetwork"] == true {
+            let message =
+                format!("{} uses the network of its node, to which policies don't apply", target.display_name());
+            return Err(InjectionError::permanent(reason::INVALID_SPEC, message));
+        }
         let labels = labels(pod);
         let selector = labels
             .as_object()

@@ -10,6 +10,7 @@ use super::{
     FaultContext, InjectionError,
     probe::{self, Absence},
 };
+use crate::monitors::empty_response;
 use soak_api::{failureinjection::ObjectRef, names::reason, step::ResourceRef};
 use soak_net::{
     clock,
@@ -56,7 +57,24 @@ pub(super) async fn check_objects(ctx: &FaultContext<'_>) -> Result<(), Injectio
     let Some(plan) = ctx.plan else { return Ok(()) };
     check_access(ctx, plan.effect.as_ref(), "spec.effect").await?;
     check_access(ctx, plan.recovery.as_ref(), "spec.recovery").await?;
+    check_effect_probe(ctx, plan.effect.as_ref()).await?;
     check_effect_object(ctx, plan.effect.as_ref()).await
+}
+
+/// Returns an error if the probe of `spec.effect` gets no response and the condition is therefore already true. A misspelled host can
+/// cause this.
+async fn check_effect_probe(ctx: &FaultContext<'_>, effect: Option<&SystemState>) -> Result<(), InjectionError> {
+    let Some(plan) = effect.filter(|it| it.object_condition.is_none()).and_then(|it| it.probe.as_ref()) else {
+        return Ok(());
+    };
+    let scope = Scope::new().with("object", Value::Null);
+    if plan.success_condition.evaluate(&scope.clone().with("response", empty_response(""))) != Ok(true) {
+        return Ok(());
+    }
+    probe::send_probe(&ctx.settings.networks, plan, scope, Absence::Fails).await.map(drop).map_err(|error| {
+        let message = format!("spec.effect.probe gets no response even without the fault: {error}");
+        InjectionError::Temporary { reason: reason::CONNECTION_FAILED.into(), message }
+    })
 }
 
 /// Returns an error if the object of `spec.effect` does not exist and the condition is therefore already true. A misspelled name can cause

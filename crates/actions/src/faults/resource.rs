@@ -1,6 +1,9 @@
 //! `resource`: creates an object, such as a NetworkPolicy, a pod, or a custom resource of a chaos tool.
 
-use kube::{Resource, ResourceExt, api::DynamicObject};
+use kube::{
+    Resource, ResourceExt,
+    api::{DeleteParams, DynamicObject},
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -146,16 +149,31 @@ fn check_failure_condition(ctx: &FaultContext<'_>, title: &str, object: &Dynamic
     Some(EntryObservation::Failed { reason: reason::CONDITION_FAILED.into(), message })
 }
 
+/// Returns a message if the object is a pod or a Job that has failed.
+fn describe_failure(title: &str, object: &DynamicObject) -> Option<String> {
+    let (types, status) = (object.types.as_ref()?, &object.data["status"]);
+    let mut conditions = status["conditions"].as_array().into_iter().flatten();
+    let has_failed = match (types.api_version.as_str(), types.kind.as_str()) {
+        ("v1", "Pod") => status["phase"] == "Failed",
+        ("batch/v1", "Job") => conditions.any(|it| it["type"] == "Failed" && it["status"] == "True"),
+        _ => false,
+    };
+    has_failed.then(|| format!("{title} has failed"))
+}
+
 /// Returns whether the fault of an object is active. A pod must run. If the effect of a NetworkPolicy is not verified, the message says so.
 fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
     let unverified = object.meta().annotations.as_ref().and_then(|all| all.get(label::UNVERIFIED));
+    if let Some(message) = describe_failure(title, object) {
+        return EntryObservation::Failed { reason: reason::INFRASTRUCTURE_ERROR.into(), message };
+    }
     let is_pod = object.types.as_ref().is_some_and(|types| types.api_version == "v1" && types.kind == "Pod");
     match object.data["status"]["phase"].as_str() {
         Some("Running") | None => injected(unverified.cloned().unwrap_or_default()),
         _ if !is_pod => injected(unverified.cloned().unwrap_or_default()),
-        Some(phase @ ("Failed" | "Succeeded")) => EntryObservation::Failed {
+        Some("Succeeded") => EntryObservation::Failed {
             reason: reason::INFRASTRUCTURE_ERROR.into(),
-            message: format!("{title} has already terminated: {phase}"),
+            message: format!("{title} has already terminated: Succeeded"),
         },
         Some(_) => {
             let waiting = &object.data["status"]["containerStatuses"][0]["state"]["waiting"];
@@ -185,7 +203,10 @@ pub(super) async fn check(
         return Some(EntryObservation::Ended { by_client: true, message });
     }
     check_failure_condition(ctx, &title, &object).or_else(|| match evaluate_object(&title, &object) {
-        EntryObservation::Failed { message, .. } => Some(EntryObservation::Ended { by_client: false, message }),
+        EntryObservation::Failed { message, .. } if object.data["status"]["phase"] == "Succeeded" => {
+            Some(EntryObservation::Ended { by_client: false, message })
+        }
+        failed @ EntryObservation::Failed { .. } => Some(failed),
         _ => None,
     })
 }
@@ -206,8 +227,11 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
         },
         Ok(Some(object)) => {
             let meta = object.meta();
+            // The fault of a workload lasts until its pods have terminated.
+            let has_pods = ["apps", "batch"].contains(&target.kind.resource.group.as_str());
+            let parameters = if has_pods { DeleteParams::foreground() } else { DeleteParams::background() };
             if meta.deletion_timestamp.is_none()
-                && let Err(failure) = target.delete_by_uid(uid(&object), None).await
+                && let Err(failure) = target.delete_with(uid(&object), parameters).await
             {
                 return revert_failure(ctx, &fault_object.object, &failure).await;
             }

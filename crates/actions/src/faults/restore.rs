@@ -4,9 +4,16 @@ use kube::{Resource, ResourceExt};
 use serde_json::Value;
 
 use super::{FaultContext, delete, resource::is_created_by_injection, revert_failure};
-use soak_api::failureinjection::JournalEntry;
-use soak_net::cluster::{error::Class, kinds::uid, object::WriteMode};
+use soak_api::failureinjection::{JournalEntry, ObjectRef};
+use soak_net::cluster::{
+    error::Class,
+    kinds::uid,
+    object::{ObjectClient, WriteMode},
+};
 use soak_plan::injection::EntryObservation;
+
+/// Maximum number of owners that a revert reads.
+const MAX_OWNERS: usize = 4;
 
 pub(super) async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
     delete::delete_target(ctx, entry, None).await
@@ -54,14 +61,47 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifes
         Ok(None) if ctx.cluster.is_namespace_terminating(&target.namespace).await && target.kind.namespaced => {
             EntryObservation::TargetDeleted { message: format!("namespace {} is being deleted", target.namespace) }
         }
-        Ok(None) => match target.create(manifest, WriteMode::ShortTimeout).await {
-            Ok(_) => EntryObservation::Reverted { message: "the object exists again".into() },
-            // The next attempt checks who created the object.
-            Err(failure) if failure.class == Class::AlreadyExists => {
-                EntryObservation::Retrying { message: failure.message }
-            }
-            Err(failure) => revert_failure(ctx, &entry.target, &failure).await,
-        },
+        Ok(None) => create_again(ctx, entry, &target, manifest.clone()).await,
         Err(failure) => revert_failure(ctx, &entry.target, &failure).await,
     }
+}
+
+async fn create_again(
+    ctx: &FaultContext<'_>,
+    entry: &JournalEntry,
+    target: &ObjectClient,
+    mut manifest: Value,
+) -> EntryObservation {
+    if let Some(owners) = manifest.pointer_mut("/metadata/ownerReferences").and_then(Value::as_array_mut)
+        && !update_owners(ctx, &entry.target.namespace, owners).await
+    {
+        return EntryObservation::TargetDeleted {
+            message: "the object was not restored, because its owner no longer exists".into(),
+        };
+    }
+    match target.create(&manifest, WriteMode::ShortTimeout).await {
+        Ok(_) => EntryObservation::Reverted { message: "the object exists again".into() },
+        // The next attempt checks who created the object.
+        Err(failure) if failure.class == Class::AlreadyExists => {
+            EntryObservation::Retrying { message: failure.message }
+        }
+        Err(failure) => revert_failure(ctx, &entry.target, &failure).await,
+    }
+}
+
+/// Sets the UIDs of owners that were created again. Returns false if all owners are deleted, so that the garbage collector would delete
+/// the object. An owner that can't be read counts as unchanged.
+async fn update_owners(ctx: &FaultContext<'_>, namespace: &str, owners: &mut [Value]) -> bool {
+    let mut deleted = 0;
+    for owner in owners.iter_mut().take(MAX_OWNERS) {
+        let [api_version, kind, name] =
+            ["apiVersion", "kind", "name"].map(|field| owner[field].as_str().unwrap_or_default().to_owned());
+        let reference = ObjectRef { api_version, kind, namespace: namespace.to_owned(), name, uid: String::new() };
+        match async { ctx.resolve(&reference).await?.get().await }.await {
+            Ok(Some(object)) if owner.is_object() => owner["uid"] = uid(&object).into(),
+            Ok(None) => deleted += 1,
+            _ => {}
+        }
+    }
+    owners.is_empty() || deleted < owners.len()
 }

@@ -93,6 +93,7 @@ fn failure_reason(status: &FailureInjectionStatus) -> Option<&str> {
         // A missing recovery, a remaining fault and a missing fault have different causes, so they have different reasons.
         (InjectionPhase::Failed, reason @ (reason::NOT_RECOVERED | reason::LEFT_BEHIND)) => Some(reason),
         (InjectionPhase::Failed, _) => Some(reason::INJECTION_FAILED),
+        (InjectionPhase::Skipped, _) if !status.failure_message.is_empty() => Some(reason::INJECTION_FAILED),
         (_, reason @ (reason::ABORTED | reason::DELETED | reason::HALTED | reason::TARGET_MODIFIED)) => Some(reason),
         _ => None,
     }
@@ -195,6 +196,12 @@ mod tests {
             let status = FailureInjectionStatus { phase, reason: reason.into(), ..FailureInjectionStatus::default() };
             assert_eq!(failure_reason(&status), expected, "{phase:?} {reason}");
         }
+        let blocked = FailureInjectionStatus {
+            phase: Skipped,
+            failure_message: "denied".into(),
+            ..FailureInjectionStatus::default()
+        };
+        assert_eq!(failure_reason(&blocked), Some("InjectionFailed"));
     }
 
     #[test]

@@ -153,11 +153,7 @@ impl InjectionMachine<'_> {
         };
         self.status.fault = plan.title();
         if self.injection.spec.abort {
-            return self.finish(
-                InjectionPhase::Skipped,
-                reason::ABORTED,
-                "The injection was aborted before it started",
-            );
+            return self.abort_pending();
         }
         let queued = self.status.queued_at.unwrap_or(self.now);
         let created = self.injection.metadata.creation_timestamp.as_ref();
@@ -222,6 +218,17 @@ impl InjectionMachine<'_> {
             }
             Some(TargetSearch::Rejected { reason, message }) => self.finish(InjectionPhase::Failed, reason, message),
         }
+    }
+
+    /// Ends an injection that was aborted before it started. If it was due, keeps the reason why it could not start.
+    fn abort_pending(&mut self) {
+        let mut message = "The injection was aborted before it started".to_owned();
+        let was_blocked = ![reason::SCHEDULED, reason::STEP_NOT_ACTIVE].contains(&self.status.reason.as_str());
+        if was_blocked && !self.status.message.is_empty() {
+            self.status.failure_message = text::cut(&format!("{}: {}", self.status.reason, self.status.message), 1_024);
+            message = format!("{message}; it was waiting because of {}", self.status.failure_message);
+        }
+        self.finish(InjectionPhase::Skipped, reason::ABORTED, &message);
     }
 
     /// Injects the fault into all targets of the journal.
@@ -404,10 +411,10 @@ impl InjectionMachine<'_> {
             && self.pending_effect().is_some()
     }
 
-    /// Returns whether another client may have ended the fault while the operator was down. After the revert has started, the targets
-    /// no longer show which client restored them.
+    /// Returns whether another client may have ended the fault since the latest check. After the revert has started, the targets no
+    /// longer show which client restored them.
     fn needs_last_check(&self) -> bool {
-        self.was_interrupted_after_deadline() && self.is_ended_by_revert() && !self.observations.has_checked_fault
+        self.is_ended_by_revert() && !self.observations.has_checked_fault
     }
 
     /// Returns whether the fault lasts until the operator reverts it. Helpers end their faults themselves.

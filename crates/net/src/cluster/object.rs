@@ -107,11 +107,12 @@ impl ObjectClient {
     /// Deletes the object if it still has this UID. Dependents are deleted in the background. Succeeds if the object no longer exists.
     /// `grace_seconds` replaces the grace period of the object.
     pub async fn delete_by_uid(&self, uid: &str, grace_seconds: Option<u32>) -> Result<(), ApiFailure> {
-        let params = DeleteParams {
-            preconditions: Some(Preconditions { uid: Some(uid.to_owned()), resource_version: None }),
-            grace_period_seconds: grace_seconds,
-            ..DeleteParams::background()
-        };
+        self.delete_with(uid, DeleteParams { grace_period_seconds: grace_seconds, ..DeleteParams::background() }).await
+    }
+
+    /// Deletes the object like [`Self::delete_by_uid`], but with other parameters.
+    pub async fn delete_with(&self, uid: &str, params: DeleteParams) -> Result<(), ApiFailure> {
+        let params = params.preconditions(Preconditions { uid: Some(uid.to_owned()), resource_version: None });
         let api = self.api();
         match retry_until_confirmed(Class::Forbidden, || async {
             api.delete(&self.name, &params).await.map_err(ApiFailure::from)

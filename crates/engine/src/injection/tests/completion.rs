@@ -255,10 +255,17 @@ fn fault_lasts_no_longer_than_its_duration_after_clock_was_ahead() {
     }
 }
 
+/// Ends a fault of ten seconds, without reverting it.
+pub(super) fn start_revert(world: &mut World) {
+    world.advance_time(TimeDelta::seconds(10));
+    let checked = InjectionObservations { has_checked_fault: true, ..InjectionObservations::default() };
+    world.injection.status = Some(world.decide(&checked).status);
+}
+
 #[test]
 fn fault_on_replaced_cluster_is_reported_as_left_behind() {
     let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
-    world.advance_time(TimeDelta::seconds(10));
+    start_revert(&mut world);
     let message = "the credentials belong to another cluster";
     let elsewhere = EntryObservation::ClusterChanged { message: message.into() };
     let observations = InjectionObservations { entries: [(0, elsewhere)].into(), ..InjectionObservations::default() };
@@ -281,7 +288,7 @@ fn fault_on_replaced_cluster_is_reported_as_left_behind() {
 fn irreversible_fault_is_reported_as_left_behind() {
     let mut world = World::new(&json!({"duration": "10s"}));
     world.run_until(InjectionPhase::Injected);
-    world.advance_time(TimeDelta::seconds(10));
+    start_revert(&mut world);
     let irreversible = EntryObservation::Irreversible { message: "the object is immutable now".into() };
     let status = world.decide(&entry(irreversible)).status;
     assert_eq!((status.phase, status.reason.as_str()), (InjectionPhase::Failed, reason::LEFT_BEHIND));
@@ -289,10 +296,8 @@ fn irreversible_fault_is_reported_as_left_behind() {
 
 #[test]
 fn event_and_message_name_change_of_other_client_that_ended_fault() {
-    for (act, message) in [
-        (None, "The fault has ended; ConfigMap settings: changed"),
-        (Some(Event::Abort), "Another client ended the fault before its deadline; ConfigMap settings: changed"),
-    ] {
+    let message = "Another client ended the fault before its deadline; ConfigMap settings: changed";
+    for act in [None, Some(Event::Abort)] {
         let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
         world.apply(Event::ChangeField);
         world.advance_time(TimeDelta::seconds(10));
@@ -319,7 +324,7 @@ fn aborted_pod_deletion_does_not_claim_revert() {
 #[test]
 fn refused_revert_is_reported_once_until_user_acts() {
     let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
-    world.advance_time(TimeDelta::seconds(10));
+    start_revert(&mut world);
     let refused = entry(EntryObservation::Refused { message: "the API server refuses it; delete the object".into() });
     let stalled = |world: &World| {
         let condition = soak_api::condition::find(&world.status().conditions, "Stalled").cloned();
@@ -413,4 +418,20 @@ fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
     }
     let message = world.decide(&observations).status.message;
     assert!(message.starts_with("Another client ended the fault while the operator was down, possibly"), "{message}");
+}
+
+#[test]
+fn aborted_injection_keeps_reason_why_it_could_not_start() {
+    for (fields, is_blocked) in [(json!({}), true), (json!({"startAt": "2030-01-01T00:00:00Z"}), false)] {
+        let mut world = World::new(&crate::tests::world::merge(json!({"duration": "4s"}), fields));
+        world.apply(Event::KillSwitch(true));
+        world.settle();
+        world.apply(Event::Abort);
+        world.settle();
+        let status = world.status();
+        assert_eq!(
+            (status.phase, status.failure_message.starts_with("Halted: ")),
+            (InjectionPhase::Skipped, is_blocked)
+        );
+    }
 }

@@ -100,8 +100,7 @@ fn unverified_effect_is_reported_until_the_end() {
     assert_eq!(injected(&active), expected);
     assert!(active.message.ends_with(cause), "{}", active.message);
 
-    world.advance_time(TimeDelta::seconds(10));
-    world.injection.status = Some(world.decide(&InjectionObservations::default()).status);
+    super::completion::start_revert(&mut world);
     let observations = entry(EntryObservation::Reverted { message: String::new() });
     let ended = world.decide(&observations).status;
     assert_eq!(ended.phase, InjectionPhase::Recovered);

@@ -273,7 +273,7 @@ impl World {
                     has_changed |= observations.entries.insert(index, observation.clone()) != Some(observation);
                 }
                 InjectionEffect::CheckFault(index) => {
-                    if self.injection.spec.abort {
+                    if self.injection.spec.abort || self.status().deadline <= Some(self.now) {
                         has_changed |= !std::mem::replace(&mut observations.has_checked_fault, true);
                     }
                     if let Some(observation) = self.check(index) {
