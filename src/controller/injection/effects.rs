@@ -16,13 +16,13 @@ use super::{
     CachedInjection, InjectionReconciler, write,
 };
 use soak_actions::faults::{self, FaultContext, InjectionIdentity, RecoveryWatch};
-use soak_api::{FailureInjection, failureinjection::EntryState, names::reason};
+use soak_api::{FailureInjection, failureinjection::{EntryState, JournalEntry, RevertAction}, names::reason};
 use soak_net::{cluster::Cluster, memory::with_target_memory};
 use soak_plan::{
     PlanError,
     injection::{
         EntryObservation, InjectionEffect, InjectionObservations, InjectionPlan, RecoveryState, TargetSearch,
-        find_overlap, find_restoring_injection,
+        find_deleted_owner, find_overlap, find_restoring_injection,
     },
 };
 
@@ -226,7 +226,10 @@ impl InjectionReconciler<'_> {
                     }
                     Task::Check => (index, task, faults::check(&context, entry).await, None),
                     Task::Revert => {
-                        let outcome = self.classify_failure(faults::revert(&context, entry).await);
+                        let outcome = match self.wait_for_owner(entry) {
+                            Some(waiting) => waiting,
+                            None => self.classify_failure(faults::revert(&context, entry).await),
+                        };
                         // The engine soon decides whether the fault has ended.
                         let check_until = matches!(outcome, EntryObservation::Ended { .. })
                             .then(|| Instant::now() + TERMINATION_CHECK_TIME);
@@ -283,6 +286,18 @@ impl InjectionReconciler<'_> {
             deadline: None,
             pending_until: None,
         }
+    }
+
+    /// Delays the restore of an object until an injection of this namespace has restored its owner.
+    fn wait_for_owner(&self, entry: &JournalEntry) -> Option<EntryObservation> {
+        if entry.state != EntryState::Injected || !matches!(entry.revert, RevertAction::Restore { .. }) {
+            return None;
+        }
+        let (stored, own) = (self.ctx.store.state(), &self.injection);
+        let others = without_specs(&stored).filter(|it| it.metadata.namespace == own.metadata.namespace && it.uid() != own.uid());
+        let entries: Vec<_> = others.chain([own]).filter_map(|it| it.status.as_ref()).flat_map(|status| &status.journal).collect();
+        let owner = find_deleted_owner(entry, &entries)?.target.title();
+        Some(EntryObservation::Retrying { message: format!("waiting until its owner {owner} is restored") })
     }
 
     /// Selects the targets and claims them for this injection.

@@ -64,11 +64,12 @@ pub(super) async fn check_objects(ctx: &FaultContext<'_>) -> Result<(), Injectio
 /// Returns an error if the probe of `spec.effect` gets no response and the condition is therefore already true. A misspelled host can
 /// cause this.
 async fn check_effect_probe(ctx: &FaultContext<'_>, effect: Option<&SystemState>) -> Result<(), InjectionError> {
-    let Some(plan) = effect.filter(|it| it.object_condition.is_none()).and_then(|it| it.probe.as_ref()) else {
+    let Some(plan) = effect.and_then(|it| it.probe.as_ref()) else {
         return Ok(());
     };
     let scope = Scope::new().with("object", Value::Null);
-    if plan.success_condition.evaluate(&scope.clone().with("response", empty_response(""))) != Ok(true) {
+    let reads_object = plan.probe.body.iter().chain([&plan.probe.url]).any(|text| text.contains("${"));
+    if reads_object || plan.success_condition.evaluate(&scope.clone().with("response", empty_response(""))) != Ok(true) {
         return Ok(());
     }
     probe::send_probe(&ctx.settings.networks, plan, scope, Absence::Fails).await.map(drop).map_err(|error| {

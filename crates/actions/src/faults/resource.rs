@@ -149,32 +149,28 @@ fn check_failure_condition(ctx: &FaultContext<'_>, title: &str, object: &Dynamic
     Some(EntryObservation::Failed { reason: reason::CONDITION_FAILED.into(), message })
 }
 
-/// Returns a message if the object is a pod or a Job that has failed.
-fn describe_failure(title: &str, object: &DynamicObject) -> Option<String> {
+/// Returns the phase of a pod, or the same for a Job. Returns `None` for other kinds.
+fn workload_phase(object: &DynamicObject) -> Option<&str> {
     let (types, status) = (object.types.as_ref()?, &object.data["status"]);
-    let mut conditions = status["conditions"].as_array().into_iter().flatten();
-    let has_failed = match (types.api_version.as_str(), types.kind.as_str()) {
-        ("v1", "Pod") => status["phase"] == "Failed",
-        ("batch/v1", "Job") => conditions.any(|it| it["type"] == "Failed" && it["status"] == "True"),
-        _ => false,
-    };
-    has_failed.then(|| format!("{title} has failed"))
+    let is_true = |type_: &str| status["conditions"].as_array().into_iter().flatten().any(|it| it["type"] == type_ && it["status"] == "True");
+    match (types.api_version.as_str(), types.kind.as_str()) {
+        ("v1", "Pod") => status["phase"].as_str(),
+        ("batch/v1", "Job") if is_true("Failed") => Some("Failed"),
+        ("batch/v1", "Job") if is_true("Complete") => Some("Succeeded"),
+        ("batch/v1", "Job") if status["ready"].as_u64() > Some(0) || status["succeeded"].as_u64() > Some(0) => Some("Running"),
+        ("batch/v1", "Job") => Some("Pending"),
+        _ => None,
+    }
 }
 
-/// Returns whether the fault of an object is active. A pod must run. If the effect of a NetworkPolicy is not verified, the message says so.
+/// Returns whether the fault of an object is active. A pod or Job must run. If the effect of a NetworkPolicy is not verified, the message
+/// says so.
 fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
-    let unverified = object.meta().annotations.as_ref().and_then(|all| all.get(label::UNVERIFIED));
-    if let Some(message) = describe_failure(title, object) {
-        return EntryObservation::Failed { reason: reason::INFRASTRUCTURE_ERROR.into(), message };
-    }
-    let is_pod = object.types.as_ref().is_some_and(|types| types.api_version == "v1" && types.kind == "Pod");
-    match object.data["status"]["phase"].as_str() {
-        Some("Running") | None => injected(unverified.cloned().unwrap_or_default()),
-        _ if !is_pod => injected(unverified.cloned().unwrap_or_default()),
-        Some("Succeeded") => EntryObservation::Failed {
-            reason: reason::INFRASTRUCTURE_ERROR.into(),
-            message: format!("{title} has already terminated: Succeeded"),
-        },
+    let failed = |message| EntryObservation::Failed { reason: reason::INFRASTRUCTURE_ERROR.into(), message };
+    match workload_phase(object) {
+        Some("Running") | None => injected(object.annotations().get(label::UNVERIFIED).cloned().unwrap_or_default()),
+        Some("Failed") => failed(format!("{title} has failed")),
+        Some("Succeeded") => failed(format!("{title} has already finished")),
         Some(_) => {
             let waiting = &object.data["status"]["containerStatuses"][0]["state"]["waiting"];
             let reason = waiting["message"].as_str().or(waiting["reason"].as_str()).unwrap_or_default();
@@ -203,7 +199,7 @@ pub(super) async fn check(
         return Some(EntryObservation::Ended { by_client: true, message });
     }
     check_failure_condition(ctx, &title, &object).or_else(|| match evaluate_object(&title, &object) {
-        EntryObservation::Failed { message, .. } if object.data["status"]["phase"] == "Succeeded" => {
+        EntryObservation::Failed { message, .. } if workload_phase(&object) == Some("Succeeded") => {
             Some(EntryObservation::Ended { by_client: false, message })
         }
         failed @ EntryObservation::Failed { .. } => Some(failed),

@@ -15,7 +15,7 @@ pub struct ResourceFault {
     /// namespace of the injection.
     #[schemars(schema_with = "schema::object")]
     pub manifest: Value,
-    /// CEL condition on `object` under which the fault is active. Defaults to the existence of the object.
+    /// CEL condition on `object` under which the fault is active. By default, the object must exist, and a pod or Job must run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub success_condition: Option<String>,

@@ -31,6 +31,8 @@ use soak_plan::{
 
 /// Time that the injection of a fault can take. After it, the fault is reverted.
 const INJECT_TIMEOUT: TimeDelta = TimeDelta::seconds(60);
+/// Time after which an abort counts a fault that is not injected yet as failed.
+const USUAL_INJECT_TIME: TimeDelta = TimeDelta::seconds(10);
 /// Time that a deleted injection waits for a Toxiproxy that does not respond. Toxics exist only in the memory of that server.
 const TOXIPROXY_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 
@@ -223,7 +225,7 @@ impl InjectionMachine<'_> {
     /// Ends an injection that was aborted before it started. If it was due, keeps the reason why it could not start.
     fn abort_pending(&mut self) {
         let mut message = "The injection was aborted before it started".to_owned();
-        let was_blocked = ![reason::SCHEDULED, reason::STEP_NOT_ACTIVE].contains(&self.status.reason.as_str());
+        let was_blocked = ![reason::PENDING, reason::SCHEDULED, reason::STEP_NOT_ACTIVE].contains(&self.status.reason.as_str());
         if was_blocked && !self.status.message.is_empty() {
             self.status.failure_message = text::cut(&format!("{}: {}", self.status.reason, self.status.message), 1_024);
             message = format!("{message}; it was waiting because of {}", self.status.failure_message);
@@ -286,6 +288,9 @@ impl InjectionMachine<'_> {
         if let Some((reason, message)) = failure {
             return self.start_reverting(&reason, Some(&message));
         }
+        if let Some(cause) = self.find_stuck_entry().filter(|_| self.injection.spec.abort) {
+            return self.start_reverting(reason::ABORTED, Some(&format!("The fault was not injected before the abort: {cause}")));
+        }
         if self.revert_if_interrupted() {
             return;
         }
@@ -325,6 +330,16 @@ impl InjectionMachine<'_> {
         self.status.phase = InjectionPhase::Injected;
         let message = format!("Injected {} into {}", self.status.fault, self.status.target_summary);
         self.emit_event(ObjectEventType::Normal, event::INJECTED, message);
+    }
+
+    /// Describes a target on which the fault should be active by now. A deleted object can take its grace period.
+    fn find_stuck_entry(&self) -> Option<String> {
+        let is_stuck = |entry: &&JournalEntry| {
+            let deletes = matches!(entry.revert, RevertAction::Nothing | RevertAction::Restore { .. });
+            entry.state == EntryState::Planned && !entry.message.is_empty() && !deletes
+        };
+        let is_late = self.status.journaled_at.is_some_and(|at| at + USUAL_INJECT_TIME <= self.now);
+        self.status.journal.iter().find(is_stuck).filter(|_| is_late).map(completion::describe_entry)
     }
 
     /// The fault exists until its deadline, or until a user, another client or the target ends it.

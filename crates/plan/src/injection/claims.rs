@@ -171,6 +171,24 @@ pub fn find_restoring_injection<'a>(
     Some(format!("{injection} has deleted a target and will create it again"))
 }
 
+/// Returns the owner of a deleted object if one of the `entries` will restore it. Until then, the garbage collector would delete the
+/// object again.
+pub fn find_deleted_owner<'a>(entry: &JournalEntry, entries: &[&'a JournalEntry]) -> Option<&'a JournalEntry> {
+    const MAX_DEPTH: usize = 8;
+    let find_owner = |entry: &JournalEntry| {
+        let RevertAction::Restore { manifest } = &entry.revert else { return None };
+        let owners = manifest["metadata"]["ownerReferences"].as_array()?;
+        entries.iter().copied().find(|it| {
+            matches!(it.revert, RevertAction::Restore { .. })
+                && !it.state.is_final()
+                && owners.iter().take(MAX_DEPTH).any(|owner| owner["uid"] == it.target.uid)
+        })
+    };
+    // Objects that own each other must not wait forever.
+    let is_circular = std::iter::successors(find_owner(entry), |owner| find_owner(owner)).nth(MAX_DEPTH).is_some();
+    find_owner(entry).filter(|_| !is_circular)
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
@@ -295,5 +313,18 @@ mod tests {
             let overlaps = |a: &Claim, b: &Claim| a.overlaps(&[(&*b.object, &*b.field)].into());
             assert_eq!((overlaps(&a, &b), overlaps(&b, &a)), (meet, meet), "{why}");
         }
+    }
+
+    #[test]
+    fn deleted_object_waits_for_its_owner() {
+        let entry = |uid: &str, owner: &str| JournalEntry {
+            target: ObjectRef { uid: uid.into(), ..ObjectRef::default() },
+            revert: RevertAction::Restore { manifest: serde_json::json!({"metadata": {"ownerReferences": [{"uid": owner}]}}) },
+            ..JournalEntry::default()
+        };
+        let (child, parent, circular) = (entry("child", "parent"), entry("parent", "other"), entry("parent", "child"));
+        assert_eq!(find_deleted_owner(&child, &[&child, &parent]), Some(&parent));
+        assert_eq!(find_deleted_owner(&parent, &[&child, &parent]), None);
+        assert_eq!(find_deleted_owner(&child, &[&child, &circular]), None);
     }
 }

@@ -3,7 +3,7 @@
 //! A path is a JSON pointer (RFC 6901) in which the name of a list item can replace its index, as in
 //! `/spec/template/spec/containers/name=app/image`. Indexes can change before the fault is reverted.
 
-use std::{borrow::Cow, collections::BTreeSet, num::NonZeroUsize};
+use std::{borrow::Cow, collections::{BTreeMap, BTreeSet}, num::NonZeroUsize};
 
 use serde_json::{Value, json};
 
@@ -401,9 +401,13 @@ pub fn is_left_behind(change: &FieldChange, unreverted: &Value, object: &Value) 
 /// the fault has removed are still missing. This doesn't depend on how the revert has matched the items.
 fn has_remaining_value(before: &Value, after: &Value, reverted: &Value) -> bool {
     let [before, after, reverted] = [before, after, reverted].map(|it| it.as_array().map_or(&[][..], Vec::as_slice));
-    let replaced = find_replaced_items(before, after, reverted);
-    if !replaced.is_empty() {
-        return replaced.iter().any(|(index, at)| at.is_none() && reverted.contains(&after[*index]));
+    // An option has the value of the fault, which is reverted, or a value of another client.
+    if group_options(before, after, reverted).is_some() {
+        return false;
+    }
+    let ambiguous = find_ambiguous_items(before, after, reverted);
+    if !ambiguous.is_empty() {
+        return ambiguous.iter().any(|(index, at)| at.is_none() && reverted.contains(&after[*index]));
     }
     let has_key_of_fault = |key: &&str| {
         let has = |items: &[Value], new: &Value| items.iter().any(|item| item[key] == new[key]);
@@ -639,10 +643,14 @@ fn revert_keyed_items<'a>(
 
 /// Reverts a fault in a list whose items have no key, such as the arguments of a container.
 fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: &mut bool) -> Vec<Value> {
-    let replaced = find_replaced_items(before, after, now);
-    if !replaced.is_empty() {
+    if let Some([before, after, now]) = group_options(before, after, now) {
+        let arguments = |item: &Value| serde_json::from_str::<Vec<Value>>(item["arguments"].as_str()?).ok();
+        return revert_keyed_items("name", &before, &after, &now, overwritten).iter().filter_map(arguments).flatten().collect();
+    }
+    let ambiguous = find_ambiguous_items(before, after, now);
+    if !ambiguous.is_empty() {
         let mut items = now.to_vec();
-        for (index, at) in replaced {
+        for (index, at) in ambiguous {
             match at {
                 Some(at) if now[at] == after[index] || now[at] == before[index] => items[at] = before[index].clone(),
                 _ => *overwritten = true,
@@ -660,13 +668,6 @@ fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: 
         }
         *overwritten |= !now.starts_with(before);
         return items;
-    }
-    if added.is_empty() && has_replaced_option(&removed, before, now) {
-        *overwritten = true;
-        return items;
-    }
-    if let Some(reverted) = revert_options(before, after, now) {
-        return reverted;
     }
     let is_added = |items: &[Value], new: &Value| count(items, new) > count(before, new);
     let is_missing = |items: &[Value], old: &Value| count(items, old) < count(before, old);
@@ -742,67 +743,59 @@ fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: 
     items
 }
 
-/// Finds the items that a fault has replaced, by their options or their neighbors. A value such as `true` can't identify an item, because
-/// others can have it too. Returns each index in `after` with the index in `now`, if that is certain. The result is empty if the fault has
-/// added or removed items, or if only the values identify them.
-fn find_replaced_items(before: &[Value], after: &[Value], now: &[Value]) -> Vec<(usize, Option<usize>)> {
-    if before.len() != after.len() {
-        return Vec::new();
-    }
-    let find_once = |list: &[Value], part: &[Value]| {
-        let mut found = list.windows(part.len()).enumerate().filter(|(_, window)| *window == part);
-        found.next().filter(|_| found.next().is_none()).map(|(at, _)| at)
+/// Converts three versions of the arguments of a program to lists of named items: one for each option with its value, and one for each
+/// other argument. Returns `None` unless the fault has changed options, and nothing else.
+fn group_options(before: &[Value], after: &[Value], now: &[Value]) -> Option<[Vec<Value>; 3]> {
+    let has_value = |option: &Value| {
+        let is_flag_in = |list: &[Value]| {
+            list.iter().position(|it| it == option).is_some_and(|at| list.get(at + 1).is_none_or(is_option))
+        };
+        is_option(option) && !option.to_string().contains('=') && !is_flag_in(before) && !is_flag_in(after)
     };
-    let by_option = |index: usize| {
-        if is_same_option(&before[index], &after[index]) {
-            let has_name = |(_, item): &(usize, &Value)| is_same_option(item, &after[index]);
-            let mut found = now.iter().enumerate().filter(has_name);
-            return found.next().filter(|_| found.next().is_none()).map(|(at, _)| at);
-        }
-        let option = &after[index.checked_sub(1)?..index];
-        let is_value = is_option(&option[0]) && option[0] == before[index - 1] && !is_option(&after[index]);
-        find_once(after, option).and(find_once(now, option)).map(|at| at + 1).filter(|at| is_value && *at < now.len())
-    };
-    let changed = (0..after.len()).filter(|index| before[*index] != after[*index]);
-    let found: Vec<_> = changed.map(|index| (index, by_option(index))).collect();
-    if found.iter().all(|(_, at)| at.is_some()) {
-        return found;
+    let lists = [before, after, now].map(|list| list.chunk_by(|first, next| !is_option(next) && has_value(first)).collect::<Vec<_>>());
+    let [old, new] = [&lists[0], &lists[1]].map(|list| list.iter().filter(|group| !is_option(&group[0])));
+    if !old.eq(new) || lists[0].len() == lists[1].len() && lists[0].iter().all(|group| lists[1].contains(group)) {
+        return None;
     }
-    let is_ambiguous = |item: &Value| !item.is_object() && !is_option(item) && before.contains(item);
-    if !found.iter().any(|(index, _)| is_ambiguous(&after[*index])) {
+    let name = |argument: &Value| argument.to_string().split('=').next().unwrap_or_default().trim_matches('"').to_owned();
+    let mut repeated = BTreeSet::new();
+    for list in &lists {
+        let mut seen = BTreeSet::new();
+        repeated.extend(list.iter().map(|group| name(&group[0])).filter(|name| !seen.insert(name.clone())));
+    }
+    Some(lists.map(|list| {
+        let mut counts = BTreeMap::<String, usize>::new();
+        let to_item = |group: &[Value]| {
+            // The value identifies an option that is repeated, such as `--set a=1`.
+            let key = match group {
+                [option, value] if repeated.contains(&name(option)) => format!("{option} {}", name(value)),
+                [option] if is_option(option) && !repeated.contains(&name(option)) => name(option),
+                [option, _] => name(option),
+                _ => json!(group).to_string(),
+            };
+            let count = counts.entry(key.clone()).or_default();
+            *count += 1;
+            json!({"name": format!("{key} {count}"), "arguments": json!(group).to_string()})
+        };
+        list.into_iter().map(to_item).collect()
+    }))
+}
+
+/// Finds the items of a fault that has replaced items by values that the list already had. Values can't identify these items, so their
+/// neighbors do. Returns each index in `after` with the index in `now`, if that is certain. The result is empty for other faults.
+fn find_ambiguous_items(before: &[Value], after: &[Value], now: &[Value]) -> Vec<(usize, Option<usize>)> {
+    let changed = (0..after.len()).filter(|index| before.get(*index) != after.get(*index));
+    let is_ambiguous = |index: usize| !after[index].is_object() && before.contains(&after[index]);
+    if before.len() != after.len() || !changed.clone().any(is_ambiguous) {
         return Vec::new();
     }
     let has_not_moved = |((old, new), item): ((&Value, &Value), &Value)| {
         item == old || item == new || !before.contains(item) && !after.contains(item)
     };
     let is_in_place = now.len() == after.len() && before.iter().zip(after).zip(now).all(has_not_moved);
-    let start = now.windows(before.len()).position(|window| window == before).or_else(|| find_once(now, after));
-    let start = start.or(is_in_place.then_some(0));
-    found.into_iter().map(|(index, at)| (index, start.map(|start| start + index).or(at))).collect()
-}
-
-/// Reverts a fault in the arguments of a program. An option and its value stay together, because other options can have the same value.
-/// Returns `None` if the list has no options, or if another client has changed the options of the fault.
-fn revert_options(before: &[Value], after: &[Value], now: &[Value]) -> Option<Vec<Value>> {
-    before.iter().chain(after).find(|argument| is_option(argument))?;
-    let mut start = before.iter().zip(after).take_while(|(old, new)| old == new).count();
-    let end = before[start..].iter().rev().zip(after[start..].iter().rev()).take_while(|(old, new)| old == new).count();
-    let changed = |start: usize| [before, after].map(|arguments| &arguments[start..arguments.len() - end]);
-    let starts_with_value = changed(start).iter().any(|part| part.first().is_some_and(|it| !is_option(it)));
-    start -= usize::from(starts_with_value && start > 0 && is_option(&before[start - 1]));
-    let [old, new] = changed(start);
-    let find = |list: &[Value], part: &[Value]| (0..=list.len()).find(|at| list[*at..].starts_with(part));
-    let replace =
-        |part: &[Value], by: &[Value]| find(now, part).map(|at| [&now[..at], by, &now[at + part.len()..]].concat());
-    let keep = |part: &[Value]| find(now, part).map(|_| now.to_vec());
-    if find(before, new).is_none() {
-        replace(new, old).or_else(|| keep(old))
-    } else if find(after, old).is_none() {
-        // The fault has only removed arguments.
-        keep(old).or_else(|| replace(after, before))
-    } else {
-        None
-    }
+    let find = |part: &[Value]| now.windows(part.len()).position(|window| window == part);
+    let start = find(before).or_else(|| find(after)).or(is_in_place.then_some(0));
+    changed.map(|index| (index, start.map(|start| start + index))).collect()
 }
 
 fn is_option(argument: &Value) -> bool {
@@ -831,20 +824,6 @@ fn is_similar_list(old: &Value, new: &Value) -> bool {
 fn is_same_option(one: &Value, other: &Value) -> bool {
     let [one, other] = [one, other].map(|argument| Some(argument.as_str()?.split_once('=')?.0));
     one.is_some() && one == other
-}
-
-/// Returns whether a client has set an option that the fault has removed, but with another value. Restoring the old value would leave an
-/// option with two values.
-fn has_replaced_option(removed: &[(usize, &Value)], before: &[Value], now: &[Value]) -> bool {
-    let new_items: Vec<_> = now.iter().filter(|item| !before.contains(item)).collect();
-    // The name of an option can be a separate argument.
-    let new_pairs: Vec<_> = now.windows(2).filter(|pair| !before.windows(2).any(|old| old == *pair)).collect();
-    let has_new_value = |pair: &[(usize, &Value)]| {
-        let [(first, name), (second, value)] = *pair else { return false };
-        first + 1 == second && is_option(name) && !is_option(value) && new_pairs.iter().any(|new| new[0] == *name)
-    };
-    removed.windows(2).any(has_new_value)
-        || removed.iter().any(|(_, old)| new_items.iter().any(|new| is_same_option(new, old)))
 }
 
 /// Returns where to insert an item of `before` again: next to its former neighbors that still exist.

@@ -373,6 +373,10 @@ fn replaced_items_are_restored_although_other_items_have_same_value() {
             "-v -r true -l true -w false",
         ),
         ("-r=1 -l x -w 0", "-r=0 -l x -w 1", "-w 1 -l 1 -r=0", "-w 0 -l 1 -r=1"),
+        ("-t true -l x -d false", "-t false -l x -d true -f", "-t false -l y -d true -f", "-t true -l y -d false"),
+        ("-r 3 -l x", "-r 0 -l x -d 3", "-r 0 -l y -d 3", "-r 3 -l y"),
+        ("run -w 1 -l x", "run -d 1 -w 1 -l x -f", "run -d 1 -w 1 -l y -f file", "run -w 1 -l y file"),
+        ("-s a=1 -s b=1", "-s a=2 -s b=1 -s c=1", "-s a=2 -s b=2 -s c=1", "-s a=1 -s b=2"),
         ("yes x no", "no x yes", "no y yes", "yes y no"),
         ("1 2", "1 1", "0 1 1", "0 1 2"),
     ] {
@@ -487,7 +491,9 @@ fn fault_in_list_without_keys_is_reverted_or_left_behind() {
     // The client changes another item than the fault.
     check(&arguments, ["--log=info --db=a", "--log=info", "--log=debug"], Some("--log=debug --db=a"));
     check(&arguments, ["--log info --db a", "--log info", "--log debug"], Some("--log debug --db a"));
-    check(&arguments, ["--log info --db a", "--log info", "--log debug -v"], None);
+    check(&arguments, ["--log info --db a", "--log info", "--log debug -v"], Some("--log debug --db a -v"));
+    check(&arguments, ["-a 1 -b 2", "-a 1 -c 2", "-b 7 -a 1 -c 2"], Some("-b 7 -a 1"));
+    check(&arguments, ["-a 1", "-a 1 -d=5", "-a 1 -d=9"], Some("-a 1 -d=9"));
     check(&rules, ["get:pods get:jobs", "get:pods", "list:pods"], Some("list:pods get:jobs"));
     // The client sets the removed option itself.
     check(&arguments, ["-a 1 -b 1", "-a 1", "-a 1 -b 2"], Some("-a 1 -b 2"));

@@ -435,3 +435,22 @@ fn aborted_injection_keeps_reason_why_it_could_not_start() {
         );
     }
 }
+
+#[test]
+fn abort_fails_injection_only_if_it_is_stuck() {
+    let mut searching = World::new(&json!({"duration": "4s"}));
+    searching.has_finalizer = true;
+    searching.reconcile_once();
+    assert_eq!(searching.status().reason, reason::PENDING);
+    searching.apply(Event::Abort);
+    searching.settle();
+    assert_eq!(searching.status().failure_message, "");
+    for (seconds, phase) in [(1, InjectionPhase::Recovered), (10, InjectionPhase::Failed)] {
+        let mut world = World::new(&json!({"duration": "4s"})).in_phase(InjectionPhase::Injecting);
+        world.injection.status.as_mut().unwrap().journal[0].message = "the pod is not running yet".into();
+        world.advance_time(TimeDelta::seconds(seconds));
+        world.apply(Event::Abort);
+        world.settle();
+        assert_eq!(world.status().phase, phase, "{}", world.status().message);
+    }
+}
