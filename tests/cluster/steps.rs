@@ -456,6 +456,28 @@ async fn apply_does_not_change_which_run_deletes_object() {
 }
 
 #[tokio::test]
+async fn background_step_fails_if_its_object_is_deleted_just_before_phase_ends() {
+    let namespace = namespace().await;
+    let _operator = Operator::start(&namespace);
+    for (name, finalizers) in [("deleted", json!([])), ("terminating", json!(["soak.dev/test"]))] {
+        let mut manifest = map(name, &json!({}));
+        manifest["metadata"]["finalizers"] = finalizers;
+        let resource = json!({"manifest": manifest, "successCondition": "false", "deleteAfter": "Never"});
+        let steps = json!([
+            {"name": "object", "background": true, "resource": resource},
+            {"name": "delete", "delete": {"wait": false, "objectRef": map_reference(name)}},
+            {"name": "test", "sleep": {"duration": "2s"}},
+        ]);
+        namespace.create_run(name, json!({"phases": [phase("work", steps)]})).await;
+        let status = namespace.wait_until_finished(name).await.status.unwrap();
+        assert!(status.message.contains("Deleted: work: step object"), "{}", status.message);
+    }
+    let release = kube::api::Patch::Merge(json!({"metadata": {"finalizers": null}}));
+    maps(&namespace).patch("terminating", &kube::api::PatchParams::default(), &release).await.unwrap();
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn background_pods_get_stop_signal_and_grace_period() {
     let namespace = namespace().await;
     let _operator = Operator::start(&namespace);

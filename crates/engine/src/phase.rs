@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
     Context, clusters,
@@ -20,6 +20,9 @@ use soak_plan::{
     expr::{ExprError, Scope},
     plan::{PhasePlan, StepGroup, StepPlan},
 };
+
+/// Maximum time that the end of a phase waits for the state of a background step.
+const OBSERVATION_TIMEOUT: TimeDelta = TimeDelta::seconds(15);
 
 /// Data of the current section that its phases need.
 pub(super) struct SectionContext<'a> {
@@ -173,7 +176,10 @@ pub(super) fn advance(
             break;
         }
     }
-    if !complete || is_searching_steps(plan, phase, &section.key, context) {
+    if !complete
+        || is_searching_steps(plan, phase, &section.key, context)
+        || awaits_observation(plan, phase, &section.key, context)
+    {
         return;
     }
     // Only background steps can still be running.
@@ -187,6 +193,18 @@ pub(super) fn advance(
         let outcome = if phase.failure.is_some() { Outcome::Failed } else { Outcome::Succeeded };
         finish(plan, phase, outcome, context);
     }
+}
+
+/// Returns whether the state of a background step is unknown. After the request to stop it, a missing object would no longer show that
+/// another client has deleted it.
+fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &mut Context<'_>) -> bool {
+    let is_unknown = |step: &StepStatus| {
+        step.state == StepState::Active
+            && step.has_started
+            && context.observations.steps.get(&attempt_key(plan, step, section)) == Some(&StepObservation::Unknown)
+    };
+    let finished_at = phase.steps.iter().filter_map(|step| step.finished_at).max();
+    phase.steps.iter().any(is_unknown) && finished_at.is_some_and(|at| !context.has_reached(at + OBSERVATION_TIMEOUT))
 }
 
 /// Returns the number of conditions that a step evaluates if it starts now. A step that waits for its retry evaluates none.
@@ -259,8 +277,11 @@ fn find_failure(
     }
     // The first failure decides, even if its parallel group has not finished.
     let failed = if interruption.is_some() {
-        let has_failed =
-            |(plan, step): &(&StepPlan, &StepStatus)| step.state == StepState::Failed && !plan.continue_on_failure;
+        let has_failed = |(plan, step): &(&StepPlan, &StepStatus)| {
+            let is_last_attempt = plan.retry.as_ref().is_none_or(|retry| step.failed_attempts >= retry.limit);
+            let is_failing = step::is_stopping_after_failure(step) && is_last_attempt;
+            (step.state == StepState::Failed || is_failing) && !plan.continue_on_failure
+        };
         plan.steps.iter().zip(&phase.steps).find(has_failed).map(|(_, step)| step)
     } else {
         plan.find_failed_step(&phase.steps)

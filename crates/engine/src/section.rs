@@ -162,7 +162,9 @@ fn advance_phases(
     } else {
         if let Some(retry) = allowed_retry.filter(|_| is_retried) {
             // The status keeps the failed attempt until then, so that an interruption records it.
-            if context.has_reached(finished_at + backoff(retry.backoff.as_chrono(), current.attempt)) {
+            let is_due = context.has_reached(finished_at + backoff(retry.backoff.as_chrono(), current.attempt));
+            current.was_suspended |= status.suspended_at.is_some();
+            if is_due && status.suspended_at.is_none() {
                 phase::start_retry(phase_plan, current, context.now);
             }
             return;
@@ -170,6 +172,14 @@ fn advance_phases(
         // A failure that a retry could have repaired doesn't decide the section.
         let failure = cause.filter(|_| allowed_retry.is_some()).unwrap_or(failure);
         let message = format!("{}: {}", current.name, failure.message);
+        if section.failure.is_some() {
+            // The first failure decides the section, but users must learn that its changes may remain.
+            context.emit_event(
+                ObjectEventType::Warning,
+                event::CLEANUP_FAILED,
+                format!("Failed to finish phase {message}"),
+            );
+        }
         section.failure.get_or_insert(Failure { message, ..failure });
     }
     // After a failure, only the phases with `finally` run.
@@ -205,7 +215,8 @@ fn stop_reason(
     if status.suspended_at.is_some() || !context.has_reached(section.deadline) {
         return None;
     }
-    let current = current_phase(plans, section).zip(section.phases.last());
+    let current =
+        current_phase(plans, section).zip(section.phases.last().filter(|it| it.outcome != Some(Outcome::Failed)));
     if current.is_some_and(|(plan, phase)| phase::may_have_finished(plan, phase, section.deadline, key, context)) {
         return None;
     }

@@ -401,7 +401,16 @@ fn fail_with_unknown_result(input: &StepInput<'_>, step: &mut StepStatus, contex
 /// Handles a live attempt of which nothing exists in the cluster, because the operator crashed before it started the attempt, or the
 /// pod was lost.
 fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Context<'_>) {
-    if step.state == StepState::Stopping {
+    let is_stopping = step.state == StepState::Stopping;
+    let has_other_cause = is_stopping_after_failure(step) || is_stopping && input.cause.is_some();
+    // Only the exit code shows whether a pod has succeeded.
+    if step.running_at.is_some() && matches!(input.plan.action, Action::Pod(_)) && !has_other_cause {
+        step.reason = reason::POD_DELETED.into();
+        step.message = "deleted by another client while the operator was not running".into();
+        step.transient = Some(true);
+        return retry_or_fail(input, step, context);
+    }
+    if is_stopping {
         return finish_stopping(input, step, context);
     }
     if input.plan.action.start_behavior() != StartBehavior::StartsWorkload {
@@ -423,12 +432,6 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
         return;
     }
     // The workload has run, so only `retry` repeats it.
-    if step.running_at.is_some() && matches!(input.plan.action, Action::Pod(_)) {
-        step.reason = reason::POD_DELETED.into();
-        step.message = "deleted by another client while the operator was not running".into();
-        step.transient = Some(true);
-        return retry_or_fail(input, step, context);
-    }
     if step.has_started {
         step.reason = reason::DELETED.into();
         step.message = "deleted while the operator was not running, so its result is unknown".into();

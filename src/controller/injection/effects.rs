@@ -16,7 +16,11 @@ use super::{
     CachedInjection, InjectionReconciler, write,
 };
 use soak_actions::faults::{self, FaultContext, InjectionIdentity, RecoveryWatch};
-use soak_api::{FailureInjection, failureinjection::{EntryState, JournalEntry, RevertAction}, names::reason};
+use soak_api::{
+    FailureInjection,
+    failureinjection::{EntryState, JournalEntry, RevertAction},
+    names::reason,
+};
 use soak_net::{cluster::Cluster, memory::with_target_memory};
 use soak_plan::{
     PlanError,
@@ -294,8 +298,10 @@ impl InjectionReconciler<'_> {
             return None;
         }
         let (stored, own) = (self.ctx.store.state(), &self.injection);
-        let others = without_specs(&stored).filter(|it| it.metadata.namespace == own.metadata.namespace && it.uid() != own.uid());
-        let entries: Vec<_> = others.chain([own]).filter_map(|it| it.status.as_ref()).flat_map(|status| &status.journal).collect();
+        let others = without_specs(&stored)
+            .filter(|it| it.metadata.namespace == own.metadata.namespace && it.uid() != own.uid());
+        let entries: Vec<_> =
+            others.chain([own]).filter_map(|it| it.status.as_ref()).flat_map(|status| &status.journal).collect();
         let owner = find_deleted_owner(entry, &entries)?.target.title();
         Some(EntryObservation::Retrying { message: format!("waiting until its owner {owner} is restored") })
     }

@@ -69,7 +69,8 @@ async fn check_effect_probe(ctx: &FaultContext<'_>, effect: Option<&SystemState>
     };
     let scope = Scope::new().with("object", Value::Null);
     let reads_object = plan.probe.body.iter().chain([&plan.probe.url]).any(|text| text.contains("${"));
-    if reads_object || plan.success_condition.evaluate(&scope.clone().with("response", empty_response(""))) != Ok(true) {
+    if reads_object || plan.success_condition.evaluate(&scope.clone().with("response", empty_response(""))) != Ok(true)
+    {
         return Ok(());
     }
     probe::send_probe(&ctx.settings.networks, plan, scope, Absence::Fails).await.map(drop).map_err(|error| {

@@ -152,12 +152,16 @@ fn check_failure_condition(ctx: &FaultContext<'_>, title: &str, object: &Dynamic
 /// Returns the phase of a pod, or the same for a Job. Returns `None` for other kinds.
 fn workload_phase(object: &DynamicObject) -> Option<&str> {
     let (types, status) = (object.types.as_ref()?, &object.data["status"]);
-    let is_true = |type_: &str| status["conditions"].as_array().into_iter().flatten().any(|it| it["type"] == type_ && it["status"] == "True");
+    let is_true = |type_: &str| {
+        status["conditions"].as_array().into_iter().flatten().any(|it| it["type"] == type_ && it["status"] == "True")
+    };
     match (types.api_version.as_str(), types.kind.as_str()) {
         ("v1", "Pod") => status["phase"].as_str(),
         ("batch/v1", "Job") if is_true("Failed") => Some("Failed"),
         ("batch/v1", "Job") if is_true("Complete") => Some("Succeeded"),
-        ("batch/v1", "Job") if status["ready"].as_u64() > Some(0) || status["succeeded"].as_u64() > Some(0) => Some("Running"),
+        ("batch/v1", "Job") if status["ready"].as_u64() > Some(0) || status["succeeded"].as_u64() > Some(0) => {
+            Some("Running")
+        }
         ("batch/v1", "Job") => Some("Pending"),
         _ => None,
     }

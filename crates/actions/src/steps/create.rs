@@ -103,6 +103,21 @@ fn already_exists(target: &ObjectClient) -> StepResult {
     StepResult::failed(reason::ALREADY_EXISTS, message)
 }
 
+/// Evaluates the object of an attempt. A background step fails if another client is deleting its object, which can take longer than the
+/// rest of the phase.
+pub(super) fn unless_deleted(
+    ctx: &StepContext<'_>,
+    object: Value,
+    evaluate: impl FnOnce(Value) -> StepObservation,
+) -> StepObservation {
+    let is_deleted =
+        object["metadata"]["deletionTimestamp"].is_string() && ctx.step.background && ctx.stop_requested_at.is_none();
+    match evaluate(object) {
+        observation if !is_deleted || matches!(observation, StepObservation::Finished(_)) => observation,
+        _ => StepObservation::Finished(StepResult::failed(reason::DELETED, "another client is deleting the object")),
+    }
+}
+
 /// Asks the API server whether the object of an attempt exists.
 pub(super) async fn confirm_absent(
     ctx: &StepContext<'_>,

@@ -130,11 +130,13 @@ impl StepKind for JobStep {
                     return StepObservation::Unknown;
                 }
                 handle.mark_existing();
-                let observation = evaluate_job(&job);
-                if ctx.step.background && ctx.step.ready_condition.is_none() {
-                    return require_pod(&job, observation);
-                }
-                with_readiness(ctx, job, observation)
+                super::create::unless_deleted(ctx, job, |job| {
+                    let observation = evaluate_job(&job);
+                    if ctx.step.background && ctx.step.ready_condition.is_none() {
+                        return require_pod(&job, observation);
+                    }
+                    with_readiness(ctx, job, observation)
+                })
             }
             WatchedObject::Unavailable(observation) => not_ready(observation),
         }

@@ -75,6 +75,12 @@ fn result(names: &[String], limit: u32) -> StepResult {
         let problem = format!("more than {limit} objects match; use a narrower selector, or a higher limit");
         return StepResult::failed(reason::TOO_MANY_OBJECTS, problem);
     }
+    if let Some(name) = names.iter().find(|name| name.contains(',')) {
+        return StepResult::failed(
+            reason::INVALID_OUTPUT,
+            format!("the name `{name}` contains a comma; use a selector that excludes it"),
+        );
+    }
     let outputs = [("count", OutputValue::Integer(count)), ("names", OutputValue::Text(names.join(",")))];
     let outputs = outputs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
     StepResult { outputs, ..StepResult::succeeded() }
@@ -93,6 +99,7 @@ mod tests {
             (&OutputValue::Integer(2), &OutputValue::Text("a,b".into()))
         );
         assert_eq!(result(&names, 1).failure.unwrap().reason, "TooManyObjects");
+        assert_eq!(result(&["a,b".into()], 1).failure.unwrap().reason, "InvalidOutput");
         assert_eq!(result(&[], 1).outputs["names"], OutputValue::Text(String::new()));
     }
 }

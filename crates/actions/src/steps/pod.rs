@@ -209,9 +209,13 @@ impl StepKind for PodStep {
                 delete_pod(ctx.cluster, ctx.run, &name, &pod.uid).await
             };
         }
-        // A deadline would hide that the pod is already being evicted or deleted.
+        // A new deadline would hide that the pod is already being evicted or deleted, or has exceeded its deadline.
+        let has_expired = pod
+            .started_at
+            .zip(pod.active_deadline_seconds)
+            .is_some_and(|(at, limit)| (clock::now() - at).num_seconds() >= limit);
         let is_disrupted = pod.condition("DisruptionTarget").is_some_and(|condition| condition.is_true);
-        if pod.active_deadline_seconds == Some(1) || pod.deletion_timestamp.is_some() || is_disrupted {
+        if pod.active_deadline_seconds == Some(1) || has_expired || pod.deletion_timestamp.is_some() || is_disrupted {
             return Ok(());
         }
         let Ok(target) = pod_client(ctx).await else {

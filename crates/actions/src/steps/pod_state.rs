@@ -43,7 +43,15 @@ pub(super) fn evaluate(pod: &PodSummary, stopping: bool, now: DateTime<Utc>) -> 
         // The operator deletes a pod that doesn't stop in time.
         let was_stopped = stopping && pod.deletion_timestamp.is_some() && pod.active_deadline_seconds == Some(1);
         let timed_out = !failed_by_itself && (was_stopped || !matches!(deadline, Deadline::NotReached));
-        return StepObservation::Finished(with_pod(pod, main_container_result(pod, &terminated, timed_out)));
+        let mut result = main_container_result(pod, &terminated, timed_out);
+        if let Some(failure) = result.failure.as_mut().filter(|it| it.reason == reason::TIMEOUT)
+            && stopping
+            && pod.active_deadline_seconds != Some(1)
+        {
+            // The original deadline has ended the pod, so the engine must not ignore the failure.
+            failure.reason = reason::DEADLINE_EXCEEDED.into();
+        }
+        return StepObservation::Finished(with_pod(pod, result));
     }
     if let Some(failure) = pod_result(pod).filter(|_| !is_ending(pod)) {
         return StepObservation::Finished(with_pod(pod, failure));

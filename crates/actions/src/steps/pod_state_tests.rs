@@ -324,3 +324,11 @@ fn evicted_container_that_handles_sigterm_fails_transiently() {
         assert_eq!(failure(evaluate(&pod(&status, None), at(10))), ("Evicted".into(), true));
     }
 }
+
+#[test]
+fn stopped_pod_that_had_exceeded_its_deadline_has_other_reason() {
+    for (deadline, expected) in [(1, "Timeout"), (4, "DeadlineExceeded")] {
+        let pod = PodSummary::from_pod(watched_pod(&terminated(143, "Error", "", 20), deadline), false).unwrap();
+        assert_eq!(failure(super::evaluate(&pod, true, at(21))).0, expected);
+    }
+}

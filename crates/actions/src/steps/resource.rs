@@ -151,7 +151,7 @@ impl StepKind for ResourceStep {
 
     fn observe(&self, ctx: &StepContext<'_>, handle: &StepHandle, _now: DateTime<Utc>) -> StepObservation {
         match attempt_object(ctx, handle) {
-            Ok(object) => evaluate_object(ctx, object),
+            Ok(object) => create::unless_deleted(ctx, object, |object| evaluate_object(ctx, object)),
             Err(observation) => observation,
         }
     }

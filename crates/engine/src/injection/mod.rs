@@ -225,7 +225,8 @@ impl InjectionMachine<'_> {
     /// Ends an injection that was aborted before it started. If it was due, keeps the reason why it could not start.
     fn abort_pending(&mut self) {
         let mut message = "The injection was aborted before it started".to_owned();
-        let was_blocked = ![reason::PENDING, reason::SCHEDULED, reason::STEP_NOT_ACTIVE].contains(&self.status.reason.as_str());
+        let was_blocked =
+            ![reason::PENDING, reason::SCHEDULED, reason::STEP_NOT_ACTIVE].contains(&self.status.reason.as_str());
         if was_blocked && !self.status.message.is_empty() {
             self.status.failure_message = text::cut(&format!("{}: {}", self.status.reason, self.status.message), 1_024);
             message = format!("{message}; it was waiting because of {}", self.status.failure_message);
@@ -289,7 +290,10 @@ impl InjectionMachine<'_> {
             return self.start_reverting(&reason, Some(&message));
         }
         if let Some(cause) = self.find_stuck_entry().filter(|_| self.injection.spec.abort) {
-            return self.start_reverting(reason::ABORTED, Some(&format!("The fault was not injected before the abort: {cause}")));
+            return self.start_reverting(
+                reason::ABORTED,
+                Some(&format!("The fault was not injected before the abort: {cause}")),
+            );
         }
         if self.revert_if_interrupted() {
             return;

@@ -363,7 +363,7 @@ fn step_that_failed_during_downtime_fails_aborted_cycle() {
     world.advance_seconds(2);
     world.now += HOUR;
     world.restarted_at = Some(world.now);
-    world.step_observations.insert(world.live_step(), soak_plan::StepObservation::Searching);
+    world.step_observations.insert(world.live_step(), StepObservation::Searching);
     world.edit(json!({"abort": true}));
     world.settle();
     world.step_observations.clear();
@@ -395,9 +395,47 @@ fn evicted_background_pod_fails_although_it_was_stopped() {
     let spec = spec_with_steps(json!([background("load"), pod("say")]));
     let mut world = World::new(spec).behavior("load", &[Behavior::IgnoresStop]);
     world.advance_seconds(5);
-    let evicted =
-        soak_plan::StepResult { exit_code: Some(143), ..soak_plan::StepResult::transient("Evicted", "drain") };
+    let evicted = StepResult { exit_code: Some(143), ..StepResult::transient("Evicted", "drain") };
     world.finish_step(world.live_step(), evicted);
     world.advance_seconds(1);
     world.check_failure("Evicted: work: step load");
+}
+
+#[test]
+fn background_step_is_stopped_only_after_its_state_is_known() {
+    let spec = spec_with_steps(json!([background("load"), pod("say")]));
+    let mut world = World::new(spec).behavior("load", &[Behavior::Runs]);
+    world.advance_seconds(2);
+    let (key, _) = live_attempts(&world.status()).remove(0);
+    world.step_observations.insert(key, StepObservation::Unknown);
+    world.advance_seconds(10);
+    assert_eq!([world.step("load").state, world.step("say").state], [StepState::Active, StepState::Succeeded]);
+    world.advance_seconds(10);
+    assert_eq!(world.step("load").state, StepState::Stopping);
+}
+
+#[test]
+fn background_pod_that_disappears_without_exit_code_fails() {
+    let spec = spec_with_steps(json!([background("load"), pod("say")]));
+    let mut world = World::new(spec).behavior("load", &[Behavior::IgnoresStop]);
+    world.advance_seconds(5);
+    world.pods.clear();
+    world.run_for(HOUR);
+    world.check_failure("PodDeleted: work: step load");
+}
+
+#[test]
+fn timeout_of_terminating_pod_fails_aborted_cycle() {
+    let mut world =
+        World::new(spec_with_pod("say", json!({"timeout": "2s"}))).behavior("say", &[Behavior::IgnoresStop]);
+    world.advance_seconds(10);
+    world.edit(json!({"abort": true}));
+    assert_eq!(world.run_for(HOUR).cycles.failed, 1);
+}
+
+#[test]
+fn cycle_times_out_while_phase_waits_for_retry() {
+    let phase = json!({"name": "p", "retry": {"limit": 1, "backoff": "1m"}, "steps": [pod("say")]});
+    let mut world = World::new(json!({"cycleTimeout": "10s", "phases": [phase]})).behavior("say", &[FAILS]);
+    assert_eq!(world.advance_seconds(11).cycles.failed, 1);
 }

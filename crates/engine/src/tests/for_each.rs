@@ -162,5 +162,5 @@ fn later_step_with_name_of_list_does_not_hide_its_items() {
     world.run_for(HOUR);
     assert_eq!(created(&world), [("restart/1", 1), ("restart/2", 1)]);
     let hidden = json!([{"name": "a", "steps": [list]}, {"name": "b", "steps": [pod("pods"), restart(json!({"step": "pods"}))]}]);
-    assert!(parse(json!({"phases": hidden})).unwrap_err().problem.contains("no such list step"));
+    assert!(parse(json!({"phases": hidden})).unwrap_err().problem.contains("several earlier steps"));
 }

@@ -319,7 +319,9 @@ mod tests {
     fn deleted_object_waits_for_its_owner() {
         let entry = |uid: &str, owner: &str| JournalEntry {
             target: ObjectRef { uid: uid.into(), ..ObjectRef::default() },
-            revert: RevertAction::Restore { manifest: serde_json::json!({"metadata": {"ownerReferences": [{"uid": owner}]}}) },
+            revert: RevertAction::Restore {
+                manifest: serde_json::json!({"metadata": {"ownerReferences": [{"uid": owner}]}}),
+            },
             ..JournalEntry::default()
         };
         let (child, parent, circular) = (entry("child", "parent"), entry("parent", "other"), entry("parent", "child"));

@@ -3,7 +3,11 @@
 //! A path is a JSON pointer (RFC 6901) in which the name of a list item can replace its index, as in
 //! `/spec/template/spec/containers/name=app/image`. Indexes can change before the fault is reverted.
 
-use std::{borrow::Cow, collections::{BTreeMap, BTreeSet}, num::NonZeroUsize};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    num::NonZeroUsize,
+};
 
 use serde_json::{Value, json};
 
@@ -645,7 +649,11 @@ fn revert_keyed_items<'a>(
 fn revert_values(before: &[Value], after: &[Value], now: &[Value], overwritten: &mut bool) -> Vec<Value> {
     if let Some([before, after, now]) = group_options(before, after, now) {
         let arguments = |item: &Value| serde_json::from_str::<Vec<Value>>(item["arguments"].as_str()?).ok();
-        return revert_keyed_items("name", &before, &after, &now, overwritten).iter().filter_map(arguments).flatten().collect();
+        return revert_keyed_items("name", &before, &after, &now, overwritten)
+            .iter()
+            .filter_map(arguments)
+            .flatten()
+            .collect();
     }
     let ambiguous = find_ambiguous_items(before, after, now);
     if !ambiguous.is_empty() {
@@ -752,12 +760,14 @@ fn group_options(before: &[Value], after: &[Value], now: &[Value]) -> Option<[Ve
         };
         is_option(option) && !option.to_string().contains('=') && !is_flag_in(before) && !is_flag_in(after)
     };
-    let lists = [before, after, now].map(|list| list.chunk_by(|first, next| !is_option(next) && has_value(first)).collect::<Vec<_>>());
+    let lists = [before, after, now]
+        .map(|list| list.chunk_by(|first, next| !is_option(next) && has_value(first)).collect::<Vec<_>>());
     let [old, new] = [&lists[0], &lists[1]].map(|list| list.iter().filter(|group| !is_option(&group[0])));
     if !old.eq(new) || lists[0].len() == lists[1].len() && lists[0].iter().all(|group| lists[1].contains(group)) {
         return None;
     }
-    let name = |argument: &Value| argument.to_string().split('=').next().unwrap_or_default().trim_matches('"').to_owned();
+    let name =
+        |argument: &Value| argument.to_string().split('=').next().unwrap_or_default().trim_matches('"').to_owned();
     let mut repeated = BTreeSet::new();
     for list in &lists {
         let mut seen = BTreeSet::new();

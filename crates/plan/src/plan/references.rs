@@ -69,6 +69,8 @@ pub(super) struct KnownNames<'a> {
     phases: BTreeSet<String>,
     /// Limits of the `list` steps that were parsed so far, by their names.
     lists: BTreeMap<String, u32>,
+    /// Names that several earlier steps have.
+    repeated_steps: BTreeSet<String>,
     /// Whether the current step runs for each item of a list, so that its expressions can read `item`.
     pub(super) has_item: bool,
     /// Total length of the expressions that were parsed so far, in bytes.
@@ -92,6 +94,7 @@ impl<'a> KnownNames<'a> {
             steps,
             phases,
             lists: BTreeMap::new(),
+            repeated_steps: BTreeSet::new(),
             has_item: false,
             expression_bytes: Cell::default(),
         };
@@ -124,6 +127,7 @@ impl<'a> KnownNames<'a> {
         self.steps.clear();
         self.phases.clear();
         self.lists.clear();
+        self.repeated_steps.clear();
     }
 
     /// Returns the variables that the expressions of the current step can use, and `extra`.
@@ -134,7 +138,14 @@ impl<'a> KnownNames<'a> {
 
     /// Returns the items for which a step runs. For a template, the list is empty if it depends on parameters.
     pub(super) fn items(&self, for_each: &ForEach, path: &str) -> Result<Vec<Item>, PlanError> {
-        let ForEach { items, parameter, step: _ } = for_each;
+        let ForEach { items, parameter, step } = for_each;
+        // The later step would hide the list, even if it is skipped.
+        if let Some(name) = step.as_ref().filter(|name| self.repeated_steps.contains(*name)) {
+            return Err(PlanError::new(
+                format!("{path}.step"),
+                format!("{name}: several earlier steps have this name; rename one of them"),
+            ));
+        }
         if self.clusters.is_none() && (parameter.is_some() || items.iter().any(|item| item.contains("${"))) {
             return Ok(Vec::new());
         }
@@ -143,9 +154,9 @@ impl<'a> KnownNames<'a> {
 
     /// Allows references to `steps.NAME`, or to `steps["GROUP/MEMBER"]` for the member of a group.
     pub(super) fn add_step(&mut self, path: &str) {
-        self.steps.insert(path.to_owned());
-        // The step hides a list with its name.
-        self.lists.remove(path);
+        if !self.steps.insert(path.to_owned()) {
+            self.repeated_steps.insert(path.to_owned());
+        }
     }
 
     /// Returns whether a template is being checked.
