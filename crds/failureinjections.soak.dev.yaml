@@ -281,7 +281,7 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         successCondition:
-                          description: CEL condition on `object` under which the fault is active. Defaults to the existence of the object.
+                          description: CEL condition on `object` under which the fault is active. By default, the object must exist, and a pod or Job must run.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
@@ -993,7 +993,7 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   successCondition:
-                    description: CEL condition on `object` under which the fault is active. Defaults to the existence of the object.
+                    description: CEL condition on `object` under which the fault is active. By default, the object must exist, and a pod or Job must run.
                     maxLength: 4096
                     minLength: 1
                     nullable: true

@@ -21,7 +21,10 @@ use soak_api::{
     failureinjection::{EntryState, JournalEntry, RevertAction},
     names::reason,
 };
-use soak_net::{cluster::Cluster, memory::with_target_memory};
+use soak_net::{
+    cluster::{Cluster, client::CALL_DEADLINE},
+    memory::with_target_memory,
+};
 use soak_plan::{
     PlanError,
     injection::{
@@ -193,15 +196,31 @@ impl InjectionReconciler<'_> {
         let has_checked_fault = observations.has_checked_fault;
         let deadline = if has_checked_fault { Some(soak_net::clock::now() + LAST_CHECK_TIMEOUT) } else { deadline };
         let reverts = entries.iter().any(|(_, task)| *task == Task::Revert);
-        let cluster = self.connect_cluster(&identity, reverts);
+        let mut cluster = self.connect_cluster(&identity, reverts);
+        let entries: Vec<_> = entries
+            .into_iter()
+            .filter(|(index, task)| {
+                *task == Task::Check && has_checked_fault || !self.cache.is_backing_off(&task.name(*index))
+            })
+            .collect();
+        // On another cluster, a missing target would look like the end of the fault.
+        if let Ok(connected) = &cluster
+            && entries.iter().any(|(_, task)| *task != Task::Inject)
+        {
+            cluster =
+                match timeout(if reverts { CALL_DEADLINE } else { LAST_CHECK_TIMEOUT }, connected.confirm_identity())
+                    .await
+                {
+                    Ok(Ok(())) => cluster,
+                    Ok(Err(failure)) => Err(failure.message),
+                    Err(_) => Err("the cluster does not respond".into()),
+                };
+        }
         let missing_cluster = match &cluster {
             Err(message) => Some(self.handle_missing_cluster(&identity.namespace, message).await),
             Ok(_) => None,
         };
-        let due = entries.into_iter().filter(|(index, task)| {
-            *task == Task::Check && has_checked_fault || !self.cache.is_backing_off(&task.name(*index))
-        });
-        let work = due.filter_map(|(index, task)| journal.get(index).map(|entry| (index, task, entry)));
+        let work = entries.into_iter().filter_map(|(index, task)| journal.get(index).map(|entry| (index, task, entry)));
         let done = join_all(work.map(|(index, task, entry)| {
             let (identity, cluster, missing_cluster) = (&identity, cluster.as_ref().ok(), missing_cluster.clone());
             with_target_memory(async move {

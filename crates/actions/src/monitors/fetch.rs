@@ -30,6 +30,7 @@ use soak_net::{
 use soak_plan::{
     expr::{Scope, render_json},
     monitor::{MAX_SUBJECTS, MonitorPlan, Source, Subject},
+    observations::CATCH_UP_TIME,
 };
 
 /// Fetches the data of one monitor, and keeps its watch.
@@ -100,6 +101,10 @@ impl Fetcher {
     ) -> Result<Option<(String, Vec<Arc<DynamicObject>>)>, String> {
         let MonitorCluster { name: cluster_name, connection: cluster } = self.cluster.borrow_and_update().clone();
         let Some(mut cluster) = cluster? else { return Ok(None) };
+        // A watch keeps the last known objects during an outage. Other clusters have a health check.
+        if !cluster.is_remote && cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME) {
+            return Err("the operator can't watch its API server".into());
+        }
         if !self.listing.as_ref().is_some_and(|listing| listing.belongs_to(&cluster.watches)) {
             self.listing = None;
             // Holding a cluster keeps its connection open, even if its credentials have been replaced, so release it during the request.

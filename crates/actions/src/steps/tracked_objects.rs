@@ -56,6 +56,9 @@ pub async fn delete_tracked_object(
         // No object can have such a name.
         return DeleteResult::Deleted;
     }
+    if let Err(failure) = cluster.confirm_identity().await {
+        return DeleteResult::Failed { message: failure.message };
+    }
     let client = match cluster.clients.client(&run.account()) {
         Ok(client) => client,
         Err(error) => return DeleteResult::Denied { message: error.to_string() },

@@ -28,6 +28,7 @@ use soak_plan::{
     Effect, ObjectEventType, Observations, Plan,
     expr::Scope,
     monitor::{ActiveCondition, MonitorObservation, MonitorPlan, PodSeries, RulePlan},
+    observations::CATCH_UP_TIME,
 };
 
 /// Maximum time that a cycle waits for an evaluation of its monitors.
@@ -435,12 +436,14 @@ pub(super) fn resolve_all(status: &mut SoakRunStatus, context: &mut Context<'_>)
 /// needs an evaluation since the operator started. If it watches objects, it must also have read them after the last step.
 pub(super) fn awaits_evaluation(plan: &Plan, finished_at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
     let is_outdated = context.outdated_until().is_some_and(|until| !context.has_reached(until));
+    // Evaluations fail until the watches have caught up after an outage.
+    let due_at = context.observations.interrupted_at.map_or(finished_at, |at| finished_at.max(at + CATCH_UP_TIME));
     let mut is_missing = false;
     let is_awaited = |monitor: &&MonitorPlan| can_fail_cycle(monitor) || monitor.is_checked && monitor.is_watching();
     for monitor in plan.monitors.iter().filter(is_awaited) {
         let is_new = !context.observations.monitors.contains_key(&monitor.name);
         is_missing |=
-            monitor.is_watching() && request_evaluation(&monitor.name, finished_at, context) || is_outdated || is_new;
+            monitor.is_watching() && request_evaluation(&monitor.name, due_at, context) || is_outdated || is_new;
     }
     is_missing && !context.has_reached(finished_at + EVALUATION_TIMEOUT)
 }

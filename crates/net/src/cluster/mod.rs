@@ -30,7 +30,7 @@ use tokio::sync::Notify;
 use self::{
     access::Permission,
     client::{Account, ImpersonatingClients},
-    error::ApiFailure,
+    error::{ApiFailure, Class},
     kinds::KindCache,
     pods::PodCache,
     success_cache::SuccessCache,
@@ -122,6 +122,26 @@ impl Cluster {
         self.find_namespace(name).await.is_ok_and(|found| found.is_none_or(|it| it.deletion_timestamp.is_some()))
     }
 
+    /// Checks that the URL of another cluster still leads to it. A load balancer can switch to a second cluster that accepts the same
+    /// credentials, and a gateway can report every object as missing. Without the permission to read `kube-system`, this checks nothing.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the server doesn't respond, or responds as another cluster.
+    pub async fn confirm_identity(&self) -> Result<(), ApiFailure> {
+        let Some((uid, _)) = self.identity.strip_prefix("uid:").and_then(|rest| rest.rsplit_once(',')) else {
+            return Ok(());
+        };
+        let failure = match self.find_namespace("kube-system").await {
+            Ok(Some(namespace)) if namespace.uid.as_deref() == Some(uid) => return Ok(()),
+            Err(failure) if failure.class == Class::Forbidden => return Ok(()),
+            Ok(_) => ApiFailure::definite(Class::Transient, "the URL of the cluster now leads to another server"),
+            Err(failure) => failure,
+        };
+        self.check_connection();
+        Err(failure)
+    }
+
     /// Requests a check of the connection after a failed request.
     pub fn check_connection(&self) {
         self.check_request.notify_one();
@@ -135,10 +155,18 @@ impl Cluster {
         on_failure: &OnWatchFailure,
     ) -> Self {
         let clients = ImpersonatingClients::without_impersonation(client);
+        // Until a check finds the cluster unreachable, steps and monitors use the last known state of their objects.
+        let (count_failure, request) = (on_failure.clone(), check.clone());
+        let on_failure: OnWatchFailure = Arc::new(move |watch, failure| {
+            if failure.class == Class::Transient {
+                request.notify_one();
+            }
+            count_failure(watch, failure);
+        });
         Self {
             kinds: Arc::default(),
             watches: Watches::new(clients.clone(), wake.clone(), on_failure.clone()),
-            pods: PodCache::new_remote(client, namespace, wake.clone(), on_failure.clone()),
+            pods: PodCache::new_remote(client, namespace, wake.clone(), on_failure),
             granted_permissions: Arc::default(),
             existing_accounts: Arc::default(),
             clients,
@@ -157,6 +185,21 @@ mod tests {
 
     use super::{kinds::Kind, *};
     use crate::fair;
+
+    #[tokio::test]
+    async fn cluster_with_other_uid_is_not_confirmed() {
+        let respond = |_: http::Request<Body>| async {
+            let namespace = br#"{"metadata": {"name": "kube-system", "uid": "7"}}"#;
+            Ok::<_, BoxError>(http::Response::new(Body::from(namespace.to_vec())))
+        };
+        let client = Client::new(tower::service_fn(respond), "default");
+        let (wake, on_failure): (Wake, OnWatchFailure) = (Arc::new(|_| {}), Arc::new(|_, _| {}));
+        for (identity, is_confirmed) in [("uid:7,endpoint:1", true), ("uid:8,endpoint:1", false), ("endpoint:1", true)]
+        {
+            let cluster = Cluster::new_remote((&client, identity, &Arc::default()), "n", &wake, &on_failure);
+            assert_eq!(cluster.confirm_identity().await.is_ok(), is_confirmed, "{identity}");
+        }
+    }
 
     /// The API server of a tenant can send large events on many watches.
     #[tokio::test]

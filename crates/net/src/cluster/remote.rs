@@ -30,12 +30,14 @@ use crate::{
     fair::{self, FairPermit, FairSemaphore},
     request::Networks,
 };
-use soak_api::{names::reason, text};
+use soak_api::{names::reason, status::is_same_cluster, text};
 
 /// Interval between checks of a reachable API server.
-const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval between checks of an unreachable API server.
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
+/// Minimum interval between checks that failed requests cause.
+const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum duration of a check.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum length of a server's version in bytes.
@@ -67,8 +69,8 @@ struct Connection {
     client: Client,
     /// Identifies the cluster if its user must not read the namespace `kube-system`.
     endpoint: String,
-    /// Whether the runs use the connection. They do once the identity of the cluster is known.
-    is_published: bool,
+    /// Identity under which the runs use the connection. `None` until it is known.
+    published_identity: Option<String>,
 }
 
 impl Connection {
@@ -141,12 +143,14 @@ impl ConnectionTask {
                 None => Duration::MAX,
                 Some(connection) => {
                     let mut health = self.check_health(&connection.client).await;
-                    if health.is_reachable && !connection.is_published {
+                    if health.is_reachable {
+                        let published = connection.published_identity.clone();
                         // A server that returns its version has loaded the roles.
                         match connection.identity(health.version.is_some()).await {
+                            Ok(identity) if published.is_some_and(|it| is_same_cluster(&it, &identity)) => {}
                             Ok(identity) => {
                                 self.publish((&connection.client, identity.as_str(), &check));
-                                connection.is_published = true;
+                                connection.published_identity = Some(identity);
                             }
                             Err(failure) => health = unhealthy(reason::UNREACHABLE, &failure.message),
                         }
@@ -163,7 +167,8 @@ impl ConnectionTask {
                 () = tokio::time::sleep(pause) => {}
                 // The watch of the Secret owns the sender and exists as long as this loop.
                 _ = secret.changed() => {}
-                () = check.notified() => {}
+                // Each watch of a tenant can request a check.
+                () = async { tokio::time::sleep(MIN_CHECK_INTERVAL).await; check.notified().await } => {}
             }
         }
     }
@@ -245,7 +250,7 @@ impl ConnectionTask {
         let endpoint = endpoint_identity(&config);
         // The error of the client could quote credentials.
         let client = connect_restricted(&config, &self.networks).map_err(|_| bad("invalid certificate or key"))?;
-        Ok(Some(Connection { digest, client, endpoint, is_published: false }))
+        Ok(Some(Connection { digest, client, endpoint, published_identity: None }))
     }
 
     /// Replaces the cluster that the runs use.
@@ -356,7 +361,7 @@ mod tests {
             async move { response.map_err(BoxError::from) }
         };
         let client = Client::new(tower::service_fn(answer), "default");
-        Connection { digest: [0; 32], client, endpoint: "endpoint:1".into(), is_published: false }
+        Connection { digest: [0; 32], client, endpoint: "endpoint:1".into(), published_identity: None }
     }
 
     #[tokio::test(start_paused = true)]
