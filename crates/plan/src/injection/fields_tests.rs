@@ -2,7 +2,10 @@
 
 use proptest::prelude::*;
 
-use super::*;
+use super::{
+    super::merge::{revert_items, revert_keyed_items, revert_values},
+    *,
+};
 
 fn deployment() -> Value {
     json!({

@@ -2,6 +2,7 @@
 
 mod claims;
 pub mod fields;
+mod merge;
 mod observations;
 mod plan;
 mod unchanged_fields;
