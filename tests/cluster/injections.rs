@@ -273,7 +273,7 @@ async fn network_policy_is_rejected_if_cluster_does_not_enforce_it() {
     namespace.delete().await;
 }
 
-/// The test creates the injection as a leader does that was paused just before its request.
+/// Simulates a leader that was paused just before it created the injection.
 #[tokio::test]
 async fn injection_of_finished_step_attempt_injects_no_fault() {
     let namespace = create_namespace().await;

@@ -173,7 +173,7 @@ fn advance_phases(
         let failure = cause.filter(|_| allowed_retry.is_some()).unwrap_or(failure);
         let message = format!("{}: {}", current.name, failure.message);
         if section.failure.is_some() {
-            // The first failure decides the section, but users must learn that its changes may remain.
+            // The section keeps only its first failure, so an event warns users that this `finally` phase may not have cleaned up.
             context.emit_event(
                 ObjectEventType::Warning,
                 event::CLEANUP_FAILED,

@@ -192,7 +192,7 @@ impl InjectionReconciler<'_> {
         decided_at: Instant,
     ) -> bool {
         let (identity, journal, deadline) = (self.identity(), self.status().journal, self.status().deadline);
-        // Checks end at the deadline, but the last one starts then.
+        // Regular checks must finish by the deadline. The last check starts at the deadline, so it has a separate timeout.
         let has_checked_fault = observations.has_checked_fault;
         let deadline = if has_checked_fault { Some(soak_net::clock::now() + LAST_CHECK_TIMEOUT) } else { deadline };
         let reverts = entries.iter().any(|(_, task)| *task == Task::Revert);
@@ -203,7 +203,7 @@ impl InjectionReconciler<'_> {
                 *task == Task::Check && has_checked_fault || !self.cache.is_backing_off(&task.name(*index))
             })
             .collect();
-        // On another cluster, a missing target would look like the end of the fault.
+        // If the URL now leads to a different cluster, the target is missing there, and the fault would seem to have ended.
         if let Ok(connected) = &cluster
             && entries.iter().any(|(_, task)| *task != Task::Inject)
         {

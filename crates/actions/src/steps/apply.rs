@@ -148,8 +148,8 @@ pub(super) fn created_by(object: &DynamicObject) -> Option<&str> {
     object.metadata.annotations.as_ref()?.get(label::CREATED_BY).map(String::as_str)
 }
 
-/// Returns whether the run that created an object also deletes it. [`creation_labels`] adds the run attempt only to such objects. A
-/// `resource` step always needs that label, so it marks other objects with an annotation.
+/// Returns whether the run that created an object also deletes it. [`creation_labels`] adds the run attempt only to such objects. Objects
+/// of `resource` steps always have that label, so [`label::DELETE_AFTER`] marks those that the run doesn't delete.
 pub(super) fn is_tracked(object: &DynamicObject) -> bool {
     object.labels().contains_key(label::RUN_ATTEMPT) && !object.annotations().contains_key(label::DELETE_AFTER)
 }

@@ -40,8 +40,8 @@ pub(super) async fn manifest(ctx: &StepContext<'_>, step: &ResourceStep) -> Resu
         && target.kind.namespaced
         && target.namespace == ctx.run.namespace
     {
-        // The controllers of some kinds set themselves as the controlling owner. An injection that a run controls starts only while its
-        // step is active.
+        // The run is the controlling owner only of injections, so that they start only while their step is active. The controllers of other
+        // kinds may set themselves as the controlling owner.
         let mut owner = owner;
         owner["controller"] = json!(matches!(ctx.step.action, Action::Inject(_)));
         if let Some(owners) = manifest["metadata"].get_mut("ownerReferences").and_then(Value::as_array_mut) {

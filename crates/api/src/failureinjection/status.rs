@@ -335,7 +335,7 @@ pub struct FailureInjectionStatus {
     /// Machine-readable reason why the fault was reverted before the end of its duration, such as `Aborted`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub termination_reason: String,
-    /// Error because of which the injection failed, or could not start before it was aborted.
+    /// Error that caused the injection to fail. If the injection was aborted before it started, the error that blocked its start.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub failure_message: String,
 }

@@ -119,7 +119,7 @@ pub struct Alerts {
     /// Time at which the next cycle started to wait for an evaluation of the monitors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cycle_due_at: Option<DateTime<Utc>>,
-    /// Time at which the operator writes the status again. If it is down then, the downtime counts from this time.
+    /// Time at which the next status write is due. If the operator is down at this time, its downtime counts from this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renew_at: Option<DateTime<Utc>>,
     /// Time for which no monitor ran since the first cycle started, because the operator was down, in milliseconds.

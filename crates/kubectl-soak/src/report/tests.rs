@@ -156,7 +156,7 @@ fn tolerated_failures_are_visible_in_all_formats() {
 }
 
 #[test]
-fn test_results_name_reason_of_run_that_cycles_do_not_explain() {
+fn junit_shows_reason_of_run_if_cycles_do_not_explain_verdict() {
     let records = run("tonight", FAILING);
     let mut report = create_report(&records, None);
     (report.verdict.phase, report.verdict.reason) = (RunPhase::Failed, "DeadlineExceeded".into());

@@ -288,8 +288,9 @@ fn group_options(before: &[Value], after: &[Value], now: &[Value]) -> Option<[Ve
     }))
 }
 
-/// Finds the items of a fault that has replaced items by values that the list already had. Values can't identify these items, so their
-/// neighbors do. Returns each index in `after` with the index in `now`, if that is certain. The result is empty for other faults.
+/// Returns the index in `after` and the index in `now` of each item that the fault has replaced. The second index is `None` if it is
+/// uncertain. The result is empty unless the fault has set a value that the list already contained. Such a value is ambiguous, so the
+/// function locates the items by their neighbors.
 fn find_ambiguous_items(before: &[Value], after: &[Value], now: &[Value]) -> Vec<(usize, Option<usize>)> {
     let changed = (0..after.len()).filter(|index| before.get(*index) != after.get(*index));
     let is_ambiguous = |index: usize| !after[index].is_object() && before.contains(&after[index]);
@@ -377,7 +378,7 @@ pub(super) fn has_unique_keys(items: &[Value], key: &str) -> bool {
 /// the fault has removed are still missing. This doesn't depend on how the revert has matched the items.
 pub(super) fn has_remaining_value(before: &Value, after: &Value, reverted: &Value) -> bool {
     let [before, after, reverted] = [before, after, reverted].map(|it| it.as_array().map_or(&[][..], Vec::as_slice));
-    // An option has the value of the fault, which is reverted, or a value of another client.
+    // No fault remains in options: the revert has restored each option, unless another client has changed it.
     if group_options(before, after, reverted).is_some() {
         return false;
     }

@@ -190,7 +190,7 @@ impl Metrics<'_> {
         let timeout = monitor.request_timeout().as_secs_f64() * 1_000.0;
         (is_duration && max.is_finite() && max >= timeout).then(|| {
             format!(
-                "must be below {timeout}ms, the timeout of monitor {}; an interval of 10s or more allows 9s",
+                "must be below {timeout}ms, the timeout of monitor {}; the timeout is 90% of the monitor's interval, but at most 9s",
                 monitor.name
             )
         })
