@@ -300,16 +300,17 @@ async fn fault_of_job_fails_with_job_and_ends_with_its_pods() {
     let namespace = create_namespace().await;
     namespace.allow("jobs", json!([{"apiGroups": ["batch"], "resources": ["jobs"], "verbs": ["*"]}])).await;
     let _operator = start_operator(&namespace);
-    for (name, script) in [("fails", "exit 1"), ("runs", "sleep 600")] {
+    for (name, script) in [("fails", "exit 1"), ("succeeds", "true"), ("runs", "sleep 600")] {
         let container = json!({"name": "c", "image": "localhost/busybox:1", "imagePullPolicy": "Never", "command": ["sh", "-c", script]});
         let pod =
             json!({"spec": {"restartPolicy": "Never", "terminationGracePeriodSeconds": 3, "containers": [container]}});
-        let manifest = json!({"apiVersion": "batch/v1", "kind": "Job", "spec": {"backoffLimit": 0, "template": pod}});
+        let manifest = json!({"apiVersion": "batch/v1", "kind": "Job", "spec": {"backoffLimit": 0, "ttlSecondsAfterFinished": 0, "template": pod}});
         inject(&namespace, name, json!({"resource": {"manifest": manifest}, "duration": "1h"})).await;
     }
     wait_until(&namespace, "fails", InjectionPhase::Failed).await;
+    assert_eq!(wait_until(&namespace, "succeeds", InjectionPhase::Recovered).await.status.unwrap().reason, "Recovered");
     let pods = || async { namespace.pods().list(&ListParams::default()).await.unwrap().items };
-    wait_for("the pod of the second Job", || async { pods().await.pop()?.status?.phase.filter(|it| it == "Running") })
+    wait_for("the pod of the last Job", || async { pods().await.pop()?.status?.phase.filter(|it| it == "Running") })
         .await;
     let abort = Patch::Merge(json!({"spec": {"abort": true}}));
     injections(&namespace).patch("runs", &PatchParams::default(), &abort).await.unwrap();

@@ -1,15 +1,15 @@
 //! `delete`: deletes objects, and creates them again if `restore` is set.
 
 use chrono::{DateTime, Utc};
-use kube::api::DynamicObject;
+use kube::{ResourceExt, api::DynamicObject};
 use serde_json::Value;
 
 use super::{
     FaultContext, FaultKind, InjectionError, TOO_SLOW, injected, injection_failure, not_started, object_client,
-    object_ref, read_failure,
+    object_ref, read_failure, restore::MAX_OWNERS,
 };
 use soak_api::{
-    failureinjection::{JournalEntry, RevertAction},
+    failureinjection::{JournalEntry, ObjectRef, RevertAction},
     fault::DeleteFault,
     names::reason,
 };
@@ -52,7 +52,13 @@ pub(super) async fn entries(
             return Err(InjectionError::permanent(reason::CONFLICT, message));
         }
         let verbs: &[&str] = if restore { &["delete", "create"] } else { &["delete"] };
-        let permissions: Vec<Permission> = verbs.iter().map(|verb| permission(&target, verb)).collect();
+        let mut permissions: Vec<Permission> = verbs.iter().map(|verb| permission(&target, verb)).collect();
+        // The revert needs the current UIDs of the owners.
+        for owner in object.owner_references().iter().take(if restore { MAX_OWNERS } else { 0 }) {
+            let (api_version, kind, name) = (owner.api_version.clone(), owner.kind.clone(), owner.name.clone());
+            let owner = ObjectRef { api_version, kind, namespace: target.namespace.clone(), name, uid: String::new() };
+            permissions.extend(ctx.resolve(&owner).await.ok().map(|owner| permission(&owner, "get")));
+        }
         if let Some(missing) = missing_permissions(&target.client, &permissions).await?.first() {
             return Err(InjectionError::Temporary {
                 reason: reason::PERMISSION_DENIED.into(),
@@ -170,8 +176,7 @@ fn evaluate_deletion(title: &str, object: Option<&DynamicObject>, now: DateTime<
 }
 
 impl FaultKind for DeleteFault {
-    const PERMISSIONS: &'static str =
-        "`get`, `list` and `delete` on the kind of the targets. With `restore`, also `create`";
+    const PERMISSIONS: &'static str = "`get`, `list` and `delete` on the kind of the targets. With `restore`, also `create`, and `get` on the owners of the targets";
 
     async fn entries(
         &self,

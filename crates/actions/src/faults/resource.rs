@@ -63,6 +63,10 @@ pub(super) async fn entry(
         }]);
     }
     manifest["metadata"] = metadata;
+    // The revert deletes a Job. An earlier deletion would look as if another client had ended the fault.
+    if let Some(spec) = manifest.get_mut("spec").and_then(Value::as_object_mut).filter(|_| object.kind == "Job") {
+        spec.remove("ttlSecondsAfterFinished");
+    }
     match target.create(&manifest, WriteMode::DryRun).await {
         Ok(_) => {}
         Err(failure) if failure.class == Class::AlreadyExists => {
@@ -170,11 +174,20 @@ fn workload_phase(object: &DynamicObject) -> Option<&str> {
 /// Returns whether the fault of an object is active. A pod or Job must run. If the effect of a NetworkPolicy is not verified, the message
 /// says so.
 fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
-    let failed = |message| EntryObservation::Failed { reason: reason::INFRASTRUCTURE_ERROR.into(), message };
     match workload_phase(object) {
-        Some("Running") | None => injected(object.annotations().get(label::UNVERIFIED).cloned().unwrap_or_default()),
-        Some("Failed") => failed(format!("{title} has failed")),
-        Some("Succeeded") => failed(format!("{title} has already finished")),
+        Some("Running" | "Succeeded") | None => {
+            injected(object.annotations().get(label::UNVERIFIED).cloned().unwrap_or_default())
+        }
+        Some("Failed") => {
+            let status = &object.data["status"];
+            let of_job = status["conditions"].as_array().into_iter().flatten().find(|it| it["type"] == "Failed");
+            let cause =
+                of_job.unwrap_or(status)["reason"].as_str().map_or_else(String::new, |reason| format!(": {reason}"));
+            EntryObservation::Failed {
+                reason: reason::INFRASTRUCTURE_ERROR.into(),
+                message: format!("{title} has failed{cause}"),
+            }
+        }
         Some(_) => {
             let waiting = &object.data["status"]["containerStatuses"][0]["state"]["waiting"];
             let reason = waiting["message"].as_str().or(waiting["reason"].as_str()).unwrap_or_default();
@@ -203,8 +216,8 @@ pub(super) async fn check(
         return Some(EntryObservation::Ended { by_client: true, message });
     }
     check_failure_condition(ctx, &title, &object).or_else(|| match evaluate_object(&title, &object) {
-        EntryObservation::Failed { message, .. } if workload_phase(&object) == Some("Succeeded") => {
-            Some(EntryObservation::Ended { by_client: false, message })
+        _ if workload_phase(&object) == Some("Succeeded") => {
+            Some(EntryObservation::Ended { by_client: false, message: format!("{title} has finished") })
         }
         failed @ EntryObservation::Failed { .. } => Some(failed),
         _ => None,

@@ -13,7 +13,7 @@ use soak_net::cluster::{
 use soak_plan::injection::EntryObservation;
 
 /// Maximum number of owners that a revert reads.
-const MAX_OWNERS: usize = 4;
+pub(super) const MAX_OWNERS: usize = 4;
 
 pub(super) async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
     delete::delete_target(ctx, entry, None).await

@@ -377,6 +377,8 @@ fn replaced_items_are_restored_although_other_items_have_same_value() {
         ),
         ("-r=1 -l x -w 0", "-r=0 -l x -w 1", "-w 1 -l 1 -r=0", "-w 0 -l 1 -r=1"),
         ("-t true -l x -d false", "-t false -l x -d true -f", "-t false -l y -d true -f", "-t true -l y -d false"),
+        ("-v good", "-v bad", "-v -l=x bad", "-v -l=x good"),
+        ("-- run -t 5", "-- run -t 0", "-t 0 -- run -t 0", "-t 0 -- run -t 5"),
         ("-r 3 -l x", "-r 0 -l x -d 3", "-r 0 -l y -d 3", "-r 3 -l y"),
         ("run -w 1 -l x", "run -d 1 -w 1 -l x -f", "run -d 1 -w 1 -l y -f file", "run -w 1 -l y file"),
         ("-s a=1 -s b=1", "-s a=2 -s b=1 -s c=1", "-s a=2 -s b=2 -s c=1", "-s a=1 -s b=2"),

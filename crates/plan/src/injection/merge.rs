@@ -263,6 +263,12 @@ fn group_options(before: &[Value], after: &[Value], now: &[Value]) -> Option<[Ve
     if !old.eq(new) || lists[0].len() == lists[1].len() && lists[0].iter().all(|group| lists[1].contains(group)) {
         return None;
     }
+    // A flag that precedes another argument looks like an option with a value, until a client separates them.
+    let is_separated =
+        |group: &&[Value]| !is_option(&group[0]) && before.contains(&group[0]) != after.contains(&group[0]);
+    if lists[2].iter().any(is_separated) {
+        return None;
+    }
     let name =
         |argument: &Value| argument.to_string().split('=').next().unwrap_or_default().trim_matches('"').to_owned();
     let mut repeated = BTreeSet::new();
@@ -272,7 +278,10 @@ fn group_options(before: &[Value], after: &[Value], now: &[Value]) -> Option<[Ve
     }
     Some(lists.map(|list| {
         let mut counts = BTreeMap::<String, usize>::new();
+        // The options after `--` belong to another program.
+        let mut separators = 0;
         let to_item = |group: &[Value]| {
+            separators += usize::from(group[0] == "--");
             // The value identifies an option that is repeated, such as `--set a=1`.
             let key = match group {
                 [option, value] if repeated.contains(&name(option)) => format!("{option} {}", name(value)),
@@ -280,6 +289,7 @@ fn group_options(before: &[Value], after: &[Value], now: &[Value]) -> Option<[Ve
                 [option, _] => name(option),
                 _ => json!(group).to_string(),
             };
+            let key = format!("{separators} {key}");
             let count = counts.entry(key.clone()).or_default();
             *count += 1;
             json!({"name": format!("{key} {count}"), "arguments": json!(group).to_string()})
