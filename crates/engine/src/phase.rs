@@ -199,9 +199,10 @@ pub(super) fn advance(
 /// another client has deleted it.
 fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &mut Context<'_>) -> bool {
     let is_unknown = |step: &StepStatus| {
+        let observation = context.observations.steps.get(&attempt_key(plan, step, section));
         step.state == StepState::Active
             && step.has_started
-            && context.observations.steps.get(&attempt_key(plan, step, section)) == Some(&StepObservation::Unknown)
+            && matches!(observation, Some(StepObservation::Unknown | StepObservation::Searching))
     };
     let finished_at = phase.steps.iter().filter_map(|step| step.finished_at).max();
     phase.steps.iter().any(is_unknown) && finished_at.is_some_and(|at| !context.has_reached(at + OBSERVATION_TIMEOUT))
@@ -278,8 +279,7 @@ fn find_failure(
     // The first failure decides, even if its parallel group has not finished.
     let failed = if interruption.is_some() {
         let has_failed = |(plan, step): &(&StepPlan, &StepStatus)| {
-            let is_last_attempt = plan.retry.as_ref().is_none_or(|retry| step.failed_attempts >= retry.limit);
-            let is_failing = step::is_stopping_after_failure(step) && is_last_attempt;
+            let is_failing = step::is_stopping_after_failure(step) && !step::will_be_retried(plan, step, section.scope);
             (step.state == StepState::Failed || is_failing) && !plan.continue_on_failure
         };
         plan.steps.iter().zip(&phase.steps).find(has_failed).map(|(_, step)| step)
@@ -303,13 +303,15 @@ fn find_late_retry(plan: &PhasePlan, steps: &[StepStatus]) -> Option<Failure> {
     let failed = step.previous_attempts.iter().rfind(|attempt| attempt.reason != reason::ATTEMPT_LOST)?;
     let message =
         format!("step {}: {}; the other steps finished before its retry was ready", step.name, failed.message);
-    Some(Failure {
+    let mut failure = Failure {
         reason: failed.reason.clone(),
         message: soak_api::text::cut(&message, soak_api::text::MESSAGE),
         transient: failed.transient,
         exit_code: failed.exit_code,
         ..Failure::default()
-    })
+    };
+    plan.rules.classify(&mut failure);
+    Some(failure)
 }
 
 fn check_timeout(

@@ -486,7 +486,7 @@ fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResu
         return finish_stopped(input, step, context);
     }
     let failure =
-        failure.filter(|failure| !(stopping && is_caused_by_stop(&input.plan.action, failure, exit_code))).or(unusable);
+        failure.filter(|failure| !(stopping && is_caused_by_stop(&input.plan.action, failure, step))).or(unusable);
     // Both times come from the clock of the node.
     let duration = running_at.zip(finished_at).filter(|_| !stopping).map(|(from, to)| to - from);
     let failure = failure.or_else(|| duration.and_then(|duration| check_overrun(input.plan, duration)));
@@ -525,8 +525,10 @@ fn exceeds_timeout(plan: &StepPlan, duration: TimeDelta) -> bool {
 }
 
 /// Returns whether the failure of a stopped step is only the result of stopping it.
-fn is_caused_by_stop(action: &Action, failure: &Failure, exit_code: Option<i32>) -> bool {
-    match exit_code {
+fn is_caused_by_stop(action: &Action, failure: &Failure, step: &StepStatus) -> bool {
+    match step.exit_code {
+        // Without an exit code, the result of a pod that has run is lost.
+        None if matches!(action, Action::Pod(_)) && step.running_at.is_some() => failure.reason == reason::TIMEOUT,
         // Jobs are stopped by their deadline as well, and can have failed before.
         None if matches!(action, Action::Job(_)) => failure.reason == reason::TIMEOUT,
         // A stopped injection ends as aborted. The step fails if the fault was never injected, if another client ended the
@@ -581,6 +583,15 @@ pub(super) fn output_bytes(step: &StepStatus) -> usize {
 /// Returns whether a step is stopping because of a failure, such as a timeout, that the status already shows.
 pub(super) fn is_stopping_after_failure(step: &StepStatus) -> bool {
     step.state == StepState::Stopping && step.transient.is_some()
+}
+
+/// Returns whether `retry` repeats an attempt that is stopping after a failure.
+pub(super) fn will_be_retried(plan: &StepPlan, step: &StepStatus, section: &Scope) -> bool {
+    let mut failure = failure_from_status(step);
+    plan.rules.classify(&mut failure);
+    plan.retry.as_ref().is_some_and(|retry| {
+        step.failed_attempts < retry.limit && is_condition_met(retry.when.as_ref(), &failure, &plan.scope(section))
+    })
 }
 
 fn count_failure(plan: &StepPlan, step: &mut StepStatus, context: &Context<'_>) {

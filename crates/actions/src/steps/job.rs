@@ -131,7 +131,7 @@ impl StepKind for JobStep {
                 }
                 handle.mark_existing();
                 super::create::unless_deleted(ctx, job, |job| {
-                    let observation = evaluate_job(&job);
+                    let observation = evaluate_job(&job, ctx.step.background && ctx.stop_requested_at.is_none());
                     if ctx.step.background && ctx.step.ready_condition.is_none() {
                         return require_pod(&job, observation);
                     }
@@ -202,7 +202,8 @@ fn require_pod(job: &Value, observation: StepObservation) -> StepObservation {
     }
 }
 
-fn evaluate_job(job: &Value) -> StepObservation {
+/// With `fails_early`, a Job fails before its pods have terminated. The end of the phase would otherwise hide why a background Job stops.
+fn evaluate_job(job: &Value, fails_early: bool) -> StepObservation {
     let time = |value: &Value| value.as_str().and_then(|text| text.parse::<DateTime<Utc>>().ok());
     let status = &job["status"];
     let running_at = time(&status["startTime"]);
@@ -213,7 +214,7 @@ fn evaluate_job(job: &Value) -> StepObservation {
         let finished_at = time(&status["completionTime"]).or_else(|| time(&complete["lastTransitionTime"]));
         return StepObservation::Finished(StepResult { running_at, finished_at, ..StepResult::succeeded() });
     }
-    if let Some(failed) = holds("Failed") {
+    if let Some(failed) = holds("Failed").or(holds("FailureTarget").filter(|_| fails_early)) {
         let reason = failed["reason"].as_str().unwrap_or(reason::JOB_FAILED);
         let message = failed["message"].as_str().unwrap_or_default();
         let result = StepResult::failed(if reason == "DeadlineExceeded" { reason::TIMEOUT } else { reason }, message);
@@ -273,24 +274,28 @@ mod tests {
     #[test]
     fn job_ends_with_its_final_condition() {
         let job = |conditions: Value| json!({"status": {"startTime": "2026-01-01T00:00:00Z", "active": 1, "conditions": conditions}});
-        let StepObservation::Running { message, .. } = evaluate_job(&job(json!([]))) else { unreachable!() };
+        let StepObservation::Running { message, .. } = evaluate_job(&job(json!([])), false) else { unreachable!() };
         assert_eq!(message, "1 active, 0 succeeded, 0 failed");
-        let StepObservation::Running { message, .. } = evaluate_job(&json!({"status": {}})) else { unreachable!() };
+        let StepObservation::Running { message, .. } = evaluate_job(&json!({"status": {}}), false) else {
+            unreachable!()
+        };
         assert!(message.contains("its events name the cause"), "{message}");
         // This condition is set before the pods have terminated.
         assert!(matches!(
-            evaluate_job(&job(json!([{"type": "SuccessCriteriaMet", "status": "True"}]))),
+            evaluate_job(&job(json!([{"type": "SuccessCriteriaMet", "status": "True"}])), false),
             StepObservation::Running { .. }
         ));
-        let StepObservation::Finished(result) = evaluate_job(&job(
-            json!([{"type": "Complete", "status": "True", "lastTransitionTime": "2026-01-01T00:00:09Z"}]),
-        )) else {
+        let StepObservation::Finished(result) = evaluate_job(
+            &job(json!([{"type": "Complete", "status": "True", "lastTransitionTime": "2026-01-01T00:00:09Z"}])),
+            false,
+        ) else {
             unreachable!()
         };
         assert!(result.failure.is_none() && result.finished_at.is_some());
-        let StepObservation::Finished(result) = evaluate_job(&job(
-            json!([{"type": "Failed", "status": "True", "reason": "BackoffLimitExceeded", "message": "m"}]),
-        )) else {
+        let StepObservation::Finished(result) = evaluate_job(
+            &job(json!([{"type": "Failed", "status": "True", "reason": "BackoffLimitExceeded", "message": "m"}])),
+            false,
+        ) else {
             unreachable!()
         };
         assert_eq!(result.failure.unwrap().reason, "BackoffLimitExceeded");
@@ -300,8 +305,15 @@ mod tests {
     fn background_job_is_not_ready_until_pod_runs() {
         for (ready, succeeded, expected) in [(0, 0, false), (1, 0, true), (0, 1, true)] {
             let job = json!({"status": {"active": 1, "ready": ready, "succeeded": succeeded}});
-            let is_ready = matches!(require_pod(&job, evaluate_job(&job)), StepObservation::Running { .. });
+            let is_ready = matches!(require_pod(&job, evaluate_job(&job, false)), StepObservation::Running { .. });
             assert_eq!(is_ready, expected, "{job}");
         }
+    }
+
+    #[test]
+    fn background_job_fails_before_its_pods_have_terminated() {
+        let job = json!({"status": {"conditions": [{"type": "FailureTarget", "status": "True", "reason": "DeadlineExceeded"}]}});
+        assert!(matches!(evaluate_job(&job, true), StepObservation::Finished(it) if it.failure.is_some()));
+        assert!(matches!(evaluate_job(&job, false), StepObservation::Running { .. }));
     }
 }

@@ -392,13 +392,14 @@ fn background_step_must_be_ready_again_before_other_steps_finish() {
 
 #[test]
 fn evicted_background_pod_fails_although_it_was_stopped() {
-    let spec = spec_with_steps(json!([background("load"), pod("say")]));
-    let mut world = World::new(spec).behavior("load", &[Behavior::IgnoresStop]);
-    world.advance_seconds(5);
-    let evicted = StepResult { exit_code: Some(143), ..StepResult::transient("Evicted", "drain") };
-    world.finish_step(world.live_step(), evicted);
-    world.advance_seconds(1);
-    world.check_failure("Evicted: work: step load");
+    for exit_code in [Some(143), None] {
+        let spec = spec_with_steps(json!([background("load"), pod("say")]));
+        let mut world = World::new(spec).behavior("load", &[Behavior::IgnoresStop]);
+        world.advance_seconds(5);
+        world.finish_step(world.live_step(), StepResult { exit_code, ..StepResult::transient("Evicted", "drain") });
+        world.advance_seconds(1);
+        world.check_failure("Evicted: work: step load");
+    }
 }
 
 #[test]
@@ -407,7 +408,7 @@ fn background_step_is_stopped_only_after_its_state_is_known() {
     let mut world = World::new(spec).behavior("load", &[Behavior::Runs]);
     world.advance_seconds(2);
     let (key, _) = live_attempts(&world.status()).remove(0);
-    world.step_observations.insert(key, StepObservation::Unknown);
+    world.step_observations.insert(key, StepObservation::Searching);
     world.advance_seconds(10);
     assert_eq!([world.step("load").state, world.step("say").state], [StepState::Active, StepState::Succeeded]);
     world.advance_seconds(10);
@@ -425,11 +426,23 @@ fn background_pod_that_disappears_without_exit_code_fails() {
 }
 
 #[test]
-fn timeout_of_terminating_pod_fails_aborted_cycle() {
-    let mut world =
-        World::new(spec_with_pod("say", json!({"timeout": "2s"}))).behavior("say", &[Behavior::IgnoresStop]);
-    world.advance_seconds(10);
-    world.edit(json!({"abort": true}));
+fn timeout_of_terminating_pod_fails_aborted_cycle_unless_it_is_retried() {
+    for (when, failed) in [("failure.transient", 1), ("true", 0)] {
+        let spec = spec_with_pod("say", json!({"timeout": "2s", "retry": {"limit": 1, "when": when}}));
+        let mut world = World::new(spec).behavior("say", &[Behavior::IgnoresStop]);
+        world.advance_seconds(10);
+        world.edit(json!({"abort": true}));
+        assert_eq!(world.run_for(HOUR).cycles.failed, failed, "{when}");
+    }
+}
+
+#[test]
+fn deleted_background_step_fails_cycle_while_it_waits_for_retry() {
+    let load = pod_with("load", &json!({"background": true, "retry": {"limit": 1, "backoff": "1m"}}));
+    let spec = spec_with_steps(json!([load, {"name": "test", "sleep": {"duration": "15s"}}]));
+    let mut world = World::new(spec).behavior("load", &[Behavior::Runs]);
+    world.advance_seconds(5);
+    world.finish_step(live_attempts(&world.status()).remove(0).0, StepResult::failed("Deleted", "by a client"));
     assert_eq!(world.run_for(HOUR).cycles.failed, 1);
 }
 
