@@ -1335,7 +1335,7 @@ spec:
                 nullable: true
                 type: string
               failureMessage:
-                description: Error because of which the injection failed, or could not start before it was aborted.
+                description: Error that caused the injection to fail. If the injection was aborted before it started, the error that blocked its start.
                 type: string
               fault:
                 default: ''

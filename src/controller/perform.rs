@@ -238,6 +238,10 @@ async fn run_step_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, ke
                 // The next attempt needs a status write, which fails if another replica has continued the run.
                 return TaskResult::Reported(TaskOutput::Step(Box::new((key, StepObservation::NotStarted, None))));
             }
+            // The status has the identity of the cluster on which the operator will delete the object.
+            if context.step.action.created_object().is_some() && context.cluster.confirm_identity().await.is_err() {
+                return TaskResult::Failed(TaskOutput::Step(Box::new((key, StepObservation::Absent, None))));
+            }
             let started = steps::begin(&context).await;
             if matches!(started.observation, StepObservation::Absent | StepObservation::ResultUnknown) {
                 // The server did not respond, so the operator checks the connection.

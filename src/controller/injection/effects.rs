@@ -203,9 +203,9 @@ impl InjectionReconciler<'_> {
                 *task == Task::Check && has_checked_fault || !self.cache.is_backing_off(&task.name(*index))
             })
             .collect();
-        // If the URL now leads to a different cluster, the target is missing there, and the fault would seem to have ended.
+        // If the URL now leads to a different cluster, the fault would be injected there, or would seem to have ended.
         if let Ok(connected) = &cluster
-            && entries.iter().any(|(_, task)| *task != Task::Inject)
+            && !entries.is_empty()
         {
             cluster =
                 match timeout(if reverts { CALL_DEADLINE } else { LAST_CHECK_TIMEOUT }, connected.confirm_identity())

@@ -53,10 +53,13 @@ pub(super) fn add_cycle(plan: &Plan, cycle: &SectionStatus, status: &mut SoakRun
 /// Stores samples of monitors that fail a `Min` or `Max` check. Other samples are stored after the cycle, so a restart loses them.
 pub(super) fn store_extremes(plan: &Plan, status: &mut SoakRunStatus, context: &Context<'_>) {
     let Some(first_cycle_at) = status.alerts.as_ref().and_then(|alerts| alerts.first_cycle_at) else { return };
-    for check in plan.criteria.checks.iter().filter(|check| matches!(check.metric.source, MetricSource::Monitor(_))) {
+    let checks = plan.criteria.checks.iter().filter(|check| matches!(check.metric.source, MetricSource::Monitor(_)));
+    let ranges = |check: &CheckPlan| [Some(check.range), check.accepted.as_ref().map(|accepted| accepted.range)];
+    for (check, range) in checks.flat_map(|check| ranges(check).into_iter().flatten().map(move |range| (check, range)))
+    {
         let failing_sample = |samples: &CheckSamples| match check.statistic {
-            Statistic::Min => samples.values.min().filter(|value| *value < check.range.min),
-            Statistic::Max => samples.values.max().filter(|value| *value > check.range.max),
+            Statistic::Min => samples.values.min().filter(|value| *value < range.min),
+            Statistic::Max => samples.values.max().filter(|value| *value > range.max),
             _ => None,
         };
         let state = status.checks.get_or_insert_default();

@@ -137,14 +137,16 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     status.alerts = Some(alerts);
 }
 
-/// Adds the time for which the operator was down. To know that time, the operator writes the status at intervals of 5 % of the run.
+/// Adds the time for which the operator was down or could not store alerts. To know that time, the operator writes the status at intervals
+/// of 5 % of the run.
 fn measure_downtime(alerts: &mut Alerts, context: &mut Context<'_>) {
     let Some(first_cycle_at) = alerts.first_cycle_at else { return };
     if alerts.renew_at.is_some_and(|at| !context.has_reached(at)) {
         return;
     }
-    if let Some((due_at, restarted_at)) = alerts.renew_at.zip(context.observations.since) {
-        let downtime = (restarted_at.min(context.now) - due_at).num_milliseconds().max(0);
+    let resumed_at = context.observations.since.max(context.observations.interrupted_at);
+    if let Some((due_at, resumed_at)) = alerts.renew_at.zip(resumed_at) {
+        let downtime = (resumed_at.min(context.now) - due_at).num_milliseconds().max(0);
         alerts.downtime_milliseconds = alerts.downtime_milliseconds.saturating_add(downtime);
     }
     let interval = ((context.now - first_cycle_at) / 20).clamp(MIN_RENEWAL_INTERVAL, MAX_RENEWAL_INTERVAL);
@@ -308,7 +310,9 @@ pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<Monitor
         (milliseconds.saturating_mul(100) / (end - alerts.first_cycle_at?).num_milliseconds().max(1)).min(100);
     let share = if percent == 0 { "less than 1".to_owned() } else { percent.to_string() };
     let cause = match latest {
-        _ if alerts.downtime_milliseconds > milliseconds / 2 => ": the operator was down".to_owned(),
+        _ if alerts.downtime_milliseconds > milliseconds / 2 => {
+            ": the operator was down or could not reach its API server".to_owned()
+        }
         Some(alert) => format!(": {}", alert.cause),
         None => String::new(),
     };

@@ -66,6 +66,8 @@ struct PodIndex {
     is_unreachable: bool,
     /// End of the last interruption of watches.
     interrupted_at: Option<Instant>,
+    /// Time of the latest check of the API server.
+    checked_at: Option<tokio::time::Instant>,
     /// Number of times that the API server was ready again after an outage.
     recoveries: tokio::sync::watch::Sender<u64>,
 }
@@ -141,9 +143,9 @@ impl PodCache {
 
     /// Returns the end of the last interruption of watches, which can be in the future. During an outage, the time advances every few seconds.
     pub fn interrupted_at(&self) -> Option<DateTime<Utc>> {
-        lock(&self.index)
-            .interrupted_at
-            .map(|at| clock::now() - at.elapsed() + at.saturating_duration_since(Instant::now()))
+        let mut index = lock(&self.index);
+        index.detect_pause();
+        index.interrupted_at.map(|at| clock::now() - at.elapsed() + at.saturating_duration_since(Instant::now()))
     }
 
     /// Records interruptions while the API server hangs, which a watch notices only after minutes, or denies all requests. Never returns.
@@ -152,6 +154,11 @@ impl PodCache {
         let client = self.watch.api.clone().into_client();
         let mut watch_backoff = Duration::ZERO;
         loop {
+            {
+                let mut index = lock(&self.index);
+                index.detect_pause();
+                index.checked_at = Some(tokio::time::Instant::now());
+            }
             tokio::time::sleep(HEARTBEAT_INTERVAL).await;
             let response = tokio::time::timeout(RESPONSE_TIMEOUT, client.apiserver_version()).await;
             // A watch that is denied pauses for about as long as the denial has lasted.
@@ -246,6 +253,13 @@ fn log_failure(failure: &ApiFailure) {
 }
 
 impl PodIndex {
+    /// Records an interruption if a check is overdue, because the process or its machine was paused.
+    fn detect_pause(&mut self) {
+        if self.checked_at.take_if(|at| at.elapsed() > HEARTBEAT_INTERVAL + 2 * RESPONSE_TIMEOUT).is_some() {
+            self.interrupted_at = self.interrupted_at.max(Some(Instant::now()));
+        }
+    }
+
     /// Returns the existing and the deleted pods of a run.
     fn pods_of_run(&self, namespace: &str, run_uid: &str) -> impl Iterator<Item = &Arc<PodSummary>> {
         let pods = self.runs.get(&(namespace.to_owned(), run_uid.to_owned()));
@@ -496,5 +510,15 @@ mod tests {
         tokio::spawn(pods.clone().detect_interruptions(drop));
         tokio::time::sleep(2 * MAX_BACKOFF).await;
         assert!(pods.interrupted_at() > Some(started + MAX_BACKOFF / 2));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pause_of_process_is_interruption() {
+        let mut index = PodIndex { checked_at: Some(tokio::time::Instant::now()), ..PodIndex::default() };
+        for (seconds, is_interrupted) in [(7, false), (7, true)] {
+            tokio::time::advance(Duration::from_secs(seconds)).await;
+            index.detect_pause();
+            assert_eq!(index.interrupted_at.is_some(), is_interrupted);
+        }
     }
 }

@@ -45,6 +45,8 @@ pub(super) struct WatchSelector {
     pub(super) streamed: bool,
     /// Number of objects in a page of a list. Defaults to [`PAGE_SIZE`]. Pages become smaller if they are too large to be read.
     pub(super) page_size: Option<u32>,
+    /// Whether a new list follows an outage, so that the receiver learns when the outage has ended.
+    pub(super) lists_after_outage: bool,
 }
 
 /// Returns the backoff for watches of the operator's own resources. The default of kube is up to a minute, which would delay reverts.
@@ -69,7 +71,7 @@ pub(super) async fn watch_objects<K>(
 ) where
     K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    let WatchSelector { labels, fields, streamed, page_size } = selection;
+    let WatchSelector { labels, fields, streamed, page_size, lists_after_outage } = selection;
     let config = watcher::Config { label_selector: labels, field_selector: fields, ..watcher::Config::default() };
     let mut config = config.timeout(WATCH_TIMEOUT_SECONDS).page_size(page_size.unwrap_or(PAGE_SIZE));
     if streamed {
@@ -95,10 +97,12 @@ pub(super) async fn watch_objects<K>(
             }
             sink(event);
             if let Some(pause) = pause {
-                let is_denied = failures.class.is_some_and(|class| confirmation.add(class) && !class.is_transient());
+                let needs_list = failures
+                    .class
+                    .is_some_and(|class| confirmation.add(class) && (lists_after_outage || !class.is_transient()));
                 tokio::time::sleep(pause).await;
-                // A watch can resume without an event, so only a new list shows that a denial has ended.
-                if is_denied {
+                // A watch can resume without an event, so only a new list shows that the failure has ended.
+                if needs_list {
                     break;
                 }
             }

@@ -146,7 +146,8 @@ impl Watches {
             let page_size = self.inner.clients.impersonates().then_some(OPERATOR_CLUSTER_PAGE_SIZE);
             let work = async move {
                 loop {
-                    let followed = watch_objects(api.clone(), WatchSelector { page_size, ..WatchSelector::default() }, |event| {
+                    let selection = WatchSelector { page_size, lists_after_outage: true, ..WatchSelector::default() };
+                    let followed = watch_objects(api.clone(), selection, |event| {
                         if let Err(failure) = &event {
                             tracing::debug!(reason = failure.class.reason(), error = %failure, kind = types.kind, "watch failed; restarting it");
                             on_failure("shared", failure);

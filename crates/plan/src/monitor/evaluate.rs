@@ -290,7 +290,8 @@ impl MonitorObservation {
         changed
     }
 
-    /// Adds an evaluation and returns whether an alert may have changed. This is always the case for the first evaluation, because an alert
+    /// Adds an evaluation and returns whether an alert or a check may have changed. This is always the case for the first evaluation,
+    /// because an alert
     /// in the status may have ended while the operator was not running.
     ///
     /// `sampled` is true for evaluations at regular intervals, whose samples are added to the series. The samples of new conditions are
@@ -314,14 +315,14 @@ impl MonitorObservation {
         if self.is_checked && (is_new_condition || sampled && !self.is_recorded) {
             self.record_failure(now.timestamp_millis(), &subjects);
         }
-        let is_extreme = self.is_checked && !sampled && self.has_new_extreme(&subjects);
+        let is_extreme = self.is_checked && self.has_new_extreme(&subjects);
         if is_extreme || self.is_checked && (is_new_condition || sampled) {
             let sketches = if sampled { &mut self.sketches } else { &mut self.extra_sketches };
             add_sketch(sketches, now.timestamp_millis(), &subjects);
         }
         self.is_recorded = !sampled && (self.is_recorded || is_new_condition);
         let error = subjects.iter().find_map(|subject| subject.error.as_deref());
-        let mut changed = self.set_error(now, error) || is_new;
+        let mut changed = self.set_error(now, error) || is_new || is_extreme;
         let before = self.active_conditions.len();
         let mut active_conditions = BTreeMap::<(usize, String), _>::new();
         let mut failed_conditions = BTreeSet::new();
@@ -444,9 +445,11 @@ mod tests {
         let monitor = json!({"name": "m", "resource": {"apiVersion": "v1", "kind": "ConfigMap"}});
         let plan = crate::monitor::parse(&[serde_json::from_value(monitor).unwrap()]).unwrap().remove(0);
         let mut observation = MonitorObservation::new(&MonitorPlan { is_checked: true, ..plan }, DateTime::UNIX_EPOCH);
-        for (sample, sampled) in [(0.1, true), (0.1, false), (9.0, false), (5.0, false)] {
+        for (sample, sampled, wakes_run) in
+            [(0.1, true, true), (0.1, false, false), (9.0, false, true), (5.0, false, false)]
+        {
             let subject = SubjectEvaluation { sample: Some(sample), ..SubjectEvaluation::default() };
-            observation.update(DateTime::UNIX_EPOCH, Ok(vec![subject]), sampled);
+            assert_eq!(observation.update(DateTime::UNIX_EPOCH, Ok(vec![subject]), sampled), wakes_run);
         }
         let summarize = |series: &Series| series.total().map(|total| (total.count, total.max));
         assert_eq!(summarize(&observation.series), Some((2, 9.0)));

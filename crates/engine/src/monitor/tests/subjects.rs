@@ -162,12 +162,13 @@ fn run_is_inconclusive_if_required_monitor_never_works() {
 
 #[test]
 fn downtime_of_operator_counts_as_gap_of_monitor() {
-    for (minutes, phase) in [(20, RunPhase::Succeeded), (40, RunPhase::Inconclusive)] {
+    for (minutes, phase) in [(20, RunPhase::Succeeded), (40, RunPhase::Inconclusive), (41, RunPhase::Inconclusive)] {
         let mut monitors = two_monitors();
         monitors[0]["alerts"][0]["policy"] = "FailCycle".into();
         let mut world = start(json!({"cycles": 1, "monitors": monitors}));
         world.evaluate(1, Some(1.0));
-        world.restarted_at = Some(at(60 * minutes));
+        let end = if minutes == 41 { &mut world.interrupted_at } else { &mut world.restarted_at };
+        *end = Some(at(60 * minutes));
         world.evaluate(60 * minutes, Some(1.0));
         let status = world.run_for(HOUR * 2);
         assert!(status.phase == phase && status.message.contains("the operator was down"), "{}", status.message);
@@ -176,8 +177,9 @@ fn downtime_of_operator_counts_as_gap_of_monitor() {
 
 #[test]
 fn sample_that_fails_check_survives_restart() {
-    let check = json!({"name": "c", "metric": "monitors.m", "statistic": "Max", "max": 5});
+    let check = json!({"name": "c", "metric": "monitors.m", "statistic": "Max", "max": 5, "accept": {"reason": "r", "until": "2099-01-01", "max": 7}});
     let mut world = start(json!({"cycles": 1, "monitors": two_monitors(), "criteria": {"checks": [check]}}));
+    world.evaluate(4, Some(6.0));
     world.evaluate(5, Some(9.0));
     world.monitors.clear();
     world.evaluate(6, Some(1.0));

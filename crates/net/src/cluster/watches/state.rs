@@ -123,7 +123,12 @@ impl WatchState {
                 Some(failure) if !self.is_unconfirmed(failure) => Err(failure.message.clone()),
                 _ => Ok(None),
             },
-            _ => Ok(self.all()),
+            // A monitor must not take samples of outdated objects.
+            _ => self
+                .failure
+                .as_ref()
+                .filter(|_| self.confirmed)
+                .map_or_else(|| Ok(self.all()), |it| Err(it.message.clone())),
         }
     }
 
@@ -381,6 +386,20 @@ mod tests {
             state.handle_event(Ok(event), &types);
         }
         assert!(matches!(state.lookup("a"), Lookup::Present(_)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn objects_are_unknown_while_watch_keeps_failing() {
+        let (types, mut state) = (types(), synced(&[]));
+        for is_known in [true, false] {
+            state.handle_event(Err(ApiFailure::definite(Class::Transient, "unavailable")), &types);
+            assert_eq!(state.objects().is_ok(), is_known);
+            tokio::time::advance(CONFIRMATION).await;
+        }
+        for event in [Event::Init, Event::InitDone] {
+            state.handle_event(Ok(event), &types);
+        }
+        assert!(state.objects().is_ok());
     }
 
     #[test]
