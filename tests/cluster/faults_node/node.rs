@@ -231,7 +231,9 @@ async fn network_policy_fault_ends_if_other_client_lets_traffic_through() {
         "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "allow"},
         "spec": {"podSelector": {"matchLabels": {"app": "allowed"}}, "ingress": [{}]},
     });
-    fixture.team.apply(policy).await;
+    let policies: Api<k8s_openapi::api::networking::v1::NetworkPolicy> =
+        Api::namespaced(fixture.team.client.clone(), &fixture.team.name);
+    policies.create(&kube::api::PostParams::default(), &serde_json::from_value(policy).unwrap()).await.unwrap();
     for name in names {
         assert_eq!(fixture.wait_until_recovered(name).await, [EntryState::Reverted]);
         assert_eq!(fixture.injections().get(name).await.unwrap().status.unwrap().reason, "TargetModified");
