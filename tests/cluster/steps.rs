@@ -478,6 +478,21 @@ async fn background_step_fails_if_its_object_is_deleted_just_before_phase_ends()
 }
 
 #[tokio::test]
+async fn background_wait_observes_deletion_by_last_step() {
+    let namespace = namespace().await;
+    let _operator = Operator::start(&namespace);
+    let steps = json!([
+        {"name": "create", "apply": {"manifest": map("short", &json!({}))}},
+        {"name": "wait", "background": true, "wait": {"objectRef": map_reference("short"), "successCondition": "object == null"}},
+        {"name": "delete", "delete": {"wait": false, "objectRef": map_reference("short")}},
+    ]);
+    namespace.create_run("last", json!({"cycles": 20, "phases": [phase("work", steps)]})).await;
+    let status = namespace.wait_until_finished("last").await.status.unwrap();
+    assert_eq!(status.phase, RunPhase::Succeeded, "{}", status.message);
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn background_pods_get_stop_signal_and_grace_period() {
     let namespace = namespace().await;
     let _operator = Operator::start(&namespace);

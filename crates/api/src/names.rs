@@ -121,7 +121,7 @@ pub mod reason {
         pub const NO_BASELINE: &str = "NoBaseline";
         /// The run in `criteria.baseline` can't be read or is not comparable.
         pub const BASELINE_UNUSABLE: &str = "BaselineUnusable";
-        /// The run was active for longer than its `activeDeadline`, or a background pod for longer than its `activeDeadlineSeconds`.
+        /// The run was active for longer than its `activeDeadline`, or a background pod or Job for longer than its `activeDeadlineSeconds`.
         pub const DEADLINE_EXCEEDED: &str = "DeadlineExceeded";
         /// `spec.abort` was set.
         pub const ABORTED: &str = "Aborted";

@@ -195,13 +195,13 @@ pub(super) fn advance(
     }
 }
 
-/// Returns whether the state of a background step is unknown. After the request to stop it, a missing object would no longer show that
-/// another client has deleted it.
+/// Returns whether the state of a background step is unknown. The step may have succeeded, or another client may have deleted its object.
+/// After the request to stop the step, neither would be visible.
 fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &mut Context<'_>) -> bool {
     let is_unknown = |step: &StepStatus| {
         let observation = context.observations.steps.get(&attempt_key(plan, step, section));
         step.state == StepState::Active
-            && step.has_started
+            && step.running_at.is_some()
             && matches!(observation, Some(StepObservation::Unknown | StepObservation::Searching))
     };
     let finished_at = phase.steps.iter().filter_map(|step| step.finished_at).max();

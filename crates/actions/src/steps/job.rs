@@ -131,7 +131,7 @@ impl StepKind for JobStep {
                 }
                 handle.mark_existing();
                 super::create::unless_deleted(ctx, job, |job| {
-                    let observation = evaluate_job(&job, ctx.step.background && ctx.stop_requested_at.is_none());
+                    let observation = evaluate_job(&job, ctx.stop_requested_at.is_some());
                     if ctx.step.background && ctx.step.ready_condition.is_none() {
                         return require_pod(&job, observation);
                     }
@@ -156,6 +156,14 @@ impl StepKind for JobStep {
             Err(ObjectError::Request(failure)) => return Err(failure),
             Err(ObjectError::Invalid(_)) => return Ok(()),
         };
+        // A new deadline would hide that the Job is already failing.
+        let is_failing = |job: DynamicObject| {
+            let mut conditions = job.data["status"]["conditions"].as_array().into_iter().flatten();
+            conditions.any(|it| it["type"] == "FailureTarget" && it["status"] == "True")
+        };
+        if target.get().await?.is_some_and(is_failing) {
+            return Ok(());
+        }
         // The Job controller stops the pods and marks the Job as failed. The Job itself remains, so that users can inspect it.
         match target
             .patch(PatchKind::Merge, None, &json!({"spec": {"activeDeadlineSeconds": 1}}), WriteMode::Normal)
@@ -202,8 +210,7 @@ fn require_pod(job: &Value, observation: StepObservation) -> StepObservation {
     }
 }
 
-/// With `fails_early`, a Job fails before its pods have terminated. The end of the phase would otherwise hide why a background Job stops.
-fn evaluate_job(job: &Value, fails_early: bool) -> StepObservation {
+fn evaluate_job(job: &Value, stopping: bool) -> StepObservation {
     let time = |value: &Value| value.as_str().and_then(|text| text.parse::<DateTime<Utc>>().ok());
     let status = &job["status"];
     let running_at = time(&status["startTime"]);
@@ -214,10 +221,13 @@ fn evaluate_job(job: &Value, fails_early: bool) -> StepObservation {
         let finished_at = time(&status["completionTime"]).or_else(|| time(&complete["lastTransitionTime"]));
         return StepObservation::Finished(StepResult { running_at, finished_at, ..StepResult::succeeded() });
     }
-    if let Some(failed) = holds("Failed").or(holds("FailureTarget").filter(|_| fails_early)) {
+    if let Some(failed) = holds("Failed") {
         let reason = failed["reason"].as_str().unwrap_or(reason::JOB_FAILED);
         let message = failed["message"].as_str().unwrap_or_default();
-        let result = StepResult::failed(if reason == "DeadlineExceeded" { reason::TIMEOUT } else { reason }, message);
+        // The engine ignores the timeout of a stopped step, so the original deadline needs another reason.
+        let is_timeout =
+            reason == reason::DEADLINE_EXCEEDED && (!stopping || job["spec"]["activeDeadlineSeconds"] == 1);
+        let result = StepResult::failed(if is_timeout { reason::TIMEOUT } else { reason }, message);
         return StepObservation::Finished(StepResult {
             running_at,
             finished_at: time(&failed["lastTransitionTime"]),
@@ -311,9 +321,12 @@ mod tests {
     }
 
     #[test]
-    fn background_job_fails_before_its_pods_have_terminated() {
-        let job = json!({"status": {"conditions": [{"type": "FailureTarget", "status": "True", "reason": "DeadlineExceeded"}]}});
-        assert!(matches!(evaluate_job(&job, true), StepObservation::Finished(it) if it.failure.is_some()));
-        assert!(matches!(evaluate_job(&job, false), StepObservation::Running { .. }));
+    fn stopped_job_that_had_exceeded_its_deadline_has_other_reason() {
+        for (deadline, expected) in [(1, "Timeout"), (25, "DeadlineExceeded")] {
+            let conditions = json!([{"type": "Failed", "status": "True", "reason": "DeadlineExceeded"}]);
+            let job = json!({"spec": {"activeDeadlineSeconds": deadline}, "status": {"conditions": conditions}});
+            let StepObservation::Finished(result) = evaluate_job(&job, true) else { unreachable!() };
+            assert_eq!(result.failure.unwrap().reason, expected);
+        }
     }
 }

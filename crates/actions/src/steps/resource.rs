@@ -150,6 +150,10 @@ impl StepKind for ResourceStep {
     }
 
     fn observe(&self, ctx: &StepContext<'_>, handle: &StepHandle, _now: DateTime<Utc>) -> StepObservation {
+        let is_absent = |lease| matches!(watched_object(lease), WatchedObject::Object(Value::Null));
+        if ctx.stop_requested_at.is_some() && handle.existed() && handle.lease.as_ref().is_some_and(is_absent) {
+            return StepObservation::Absent;
+        }
         match attempt_object(ctx, handle) {
             Ok(object) => create::unless_deleted(ctx, object, |object| evaluate_object(ctx, object)),
             Err(observation) => observation,
