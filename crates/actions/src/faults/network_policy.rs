@@ -27,7 +27,7 @@ use soak_api::{
     names::{label, reason},
 };
 use soak_net::{
-    cluster::{error::ApiFailure, object::ObjectClient},
+    cluster::{error::ApiFailure, kinds::uid, object::ObjectClient},
     pages::Pages,
 };
 use soak_plan::injection::ActiveInjection;
@@ -73,7 +73,11 @@ pub(super) async fn entries(
         let mut other = None;
         while let (None, Some(page)) = (&other, matching_pods.next().await.map_err(ApiFailure::from)?) {
             let is_target = |pod: &DynamicObject| targets.iter().any(|it| it.meta().name == pod.meta().name);
-            other = page.iter().find(|pod| !is_target(pod)).map(ResourceExt::name_any);
+            let has_ended = |pod: &DynamicObject| {
+                pod.meta().deletion_timestamp.is_some()
+                    || matches!(pod.data["status"]["phase"].as_str(), Some("Succeeded" | "Failed"))
+            };
+            other = page.iter().find(|pod| !is_target(pod) && !has_ended(pod)).map(ResourceExt::name_any);
         }
         if let Some(other) = other {
             let message = format!(
@@ -162,7 +166,8 @@ pub(super) async fn find_change(
         return None;
     }
     let title = entry.target.title();
-    let labels = ctx.resolve(&entry.target).await.ok()?.get().await.ok()??.metadata.labels.unwrap_or_default();
+    let pod = ctx.resolve(&entry.target).await.ok()?.get().await.ok()?.filter(|pod| uid(pod) == entry.target.uid)?;
+    let labels = pod.metadata.labels.unwrap_or_default();
     if !selects(&object.clone().try_parse().ok()?, &labels) {
         return Some(format!("the labels of {title} have changed, so {} no longer selects it", client.display_name()));
     }

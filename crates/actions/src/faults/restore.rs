@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{FaultContext, delete, resource::is_created_by_injection, revert_failure};
 use soak_api::failureinjection::{JournalEntry, ObjectRef};
 use soak_net::cluster::{
-    error::Class,
+    error::{ApiFailure, Class},
     kinds::uid,
     object::{ObjectClient, WriteMode},
 };
@@ -72,12 +72,15 @@ async fn create_again(
     target: &ObjectClient,
     mut manifest: Value,
 ) -> EntryObservation {
-    if let Some(owners) = manifest.pointer_mut("/metadata/ownerReferences").and_then(Value::as_array_mut)
-        && !update_owners(ctx, &entry.target.namespace, owners).await
-    {
-        return EntryObservation::TargetDeleted {
-            message: "the object was not restored, because its owner no longer exists".into(),
-        };
+    if let Some(owners) = manifest.pointer_mut("/metadata/ownerReferences").and_then(Value::as_array_mut) {
+        match update_owners(ctx, &entry.target.namespace, owners).await {
+            Ok(true) => {}
+            Ok(false) => {
+                let message = "the object was not restored, because its owner no longer exists".into();
+                return EntryObservation::TargetDeleted { message };
+            }
+            Err(failure) => return revert_failure(ctx, &entry.target, &failure).await,
+        }
     }
     match target.create(&manifest, WriteMode::ShortTimeout).await {
         Ok(_) => EntryObservation::Reverted { message: "the object exists again".into() },
@@ -90,8 +93,8 @@ async fn create_again(
 }
 
 /// Sets the UIDs of owners that were created again. Returns false if all owners are deleted, so that the garbage collector would delete
-/// the object. An owner that can't be read counts as unchanged.
-async fn update_owners(ctx: &FaultContext<'_>, namespace: &str, owners: &mut [Value]) -> bool {
+/// the object. An owner of an unknown kind counts as unchanged.
+async fn update_owners(ctx: &FaultContext<'_>, namespace: &str, owners: &mut [Value]) -> Result<bool, ApiFailure> {
     let mut deleted = 0;
     for owner in owners.iter_mut().take(MAX_OWNERS) {
         let [api_version, kind, name] =
@@ -100,8 +103,9 @@ async fn update_owners(ctx: &FaultContext<'_>, namespace: &str, owners: &mut [Va
         match async { ctx.resolve(&reference).await?.get().await }.await {
             Ok(Some(object)) if owner.is_object() => owner["uid"] = uid(&object).into(),
             Ok(None) => deleted += 1,
+            Err(failure) if !matches!(failure.class, Class::NotFound | Class::Invalid) => return Err(failure),
             _ => {}
         }
     }
-    owners.is_empty() || deleted < owners.len()
+    Ok(owners.is_empty() || deleted < owners.len())
 }

@@ -175,9 +175,20 @@ impl InjectionMachine<'_> {
             None if self.has_missed_recovery() || self.has_missed_start_or_end() => {
                 "the operator was down or could not reach the API server".into()
             }
+            None if self.has_recovered_before_effect() => {
+                "the system was already healthy when the effect appeared".into()
+            }
             None => return String::new(),
         };
         format!("; the time to recover is unknown, because {cause}")
+    }
+
+    /// Returns whether the system became healthy at an unknown time while the injection waited for the effect.
+    fn has_recovered_before_effect(&self) -> bool {
+        let times = self.status.injected_at.zip(self.status.effect_observed_at);
+        self.has_waited_for_effect()
+            && times.is_some_and(|(injected_at, effect_at)| injected_at + MAX_CHECK_GAP < effect_at)
+            && matches!(self.observations.recovery, RecoveryState::Healthy { unhealthy_at: None, .. })
     }
 
     /// Returns whether an interruption of the operator has delayed the confirmation of the fault or its revert.

@@ -538,7 +538,8 @@ impl InjectionMachine<'_> {
         }
         let timeout = self.plan.ok().and_then(|plan| plan.recovery.as_ref()).map(|recovery| recovery.timeout);
         let Some(timeout) = timeout else { return self.finish_reverted(None) };
-        let deadline = self.status.reverted_at.unwrap_or(self.now) + timeout.as_chrono();
+        let ended_at = if self.has_waited_for_effect() { self.status.injected_at } else { self.status.reverted_at };
+        let deadline = ended_at.unwrap_or(self.now) + timeout.as_chrono();
         let detail = match &self.observations.recovery {
             RecoveryState::Healthy { at, unhealthy_at } if unhealthy_at.is_none_or(|at| at < deadline) => {
                 return self.finish_reverted(Some(*at));
@@ -560,6 +561,11 @@ impl InjectionMachine<'_> {
         }
         self.set_message(reason::RECOVERING, &detail);
         self.effects.push(InjectionEffect::CheckRecovery);
+    }
+
+    /// Returns whether the fault ended when it was injected, but the injection then waited for the effect.
+    fn has_waited_for_effect(&self) -> bool {
+        self.plan.is_ok_and(|plan| plan.duration.is_zero() && plan.effect.is_some())
     }
 
     /// Returns the effect in the spec, unless the fault already had it.

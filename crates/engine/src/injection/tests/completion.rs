@@ -5,7 +5,7 @@ use soak_api::{
     ConditionStatus, condition,
     failureinjection::{RevertAction, ToxicRef},
 };
-use soak_plan::injection::{EntryObservation, TargetSearch};
+use soak_plan::injection::{EntryObservation, RecoveryState, TargetSearch};
 
 #[test]
 fn interrupted_injection_reverts_fault_without_waiting_for_recovery() {
@@ -453,4 +453,29 @@ fn abort_fails_injection_only_if_it_is_stuck() {
         world.settle();
         assert_eq!(world.status().phase, phase, "{}", world.status().message);
     }
+}
+
+#[test]
+fn late_effect_of_pod_deletion_does_not_extend_recovery() {
+    let state = |timeout: &str| {
+        let mut state = recovery();
+        state["timeout"] = timeout.into();
+        state
+    };
+    let spec = json!({"patch": null, "podKill": {}, "target": {"name": "web"}, "effect": state("30s"), "recovery": state("5s")});
+    let mut world = World::new(&spec);
+    let (injected_at, effect_at) = (world.now, world.now + TimeDelta::seconds(9));
+    world.injection.status = Some(soak_api::FailureInjectionStatus {
+        phase: InjectionPhase::Recovering,
+        journal: vec![soak_api::failureinjection::JournalEntry::default()],
+        injected_at: Some(injected_at),
+        effect_observed_at: Some(effect_at),
+        reverted_at: Some(effect_at),
+        ..Default::default()
+    });
+    world.now = effect_at;
+    let decide = |recovery| world.decide(&InjectionObservations { recovery, ..Default::default() }).status;
+    assert_eq!(decide(RecoveryState::Unhealthy { message: String::new() }).reason, reason::NOT_RECOVERED);
+    let healthy = decide(RecoveryState::Healthy { at: effect_at, unhealthy_at: None });
+    assert_eq!((healthy.phase, healthy.time_to_recover_seconds), (InjectionPhase::Recovered, None));
 }
