@@ -13,7 +13,7 @@ use soak_api::{
 use soak_plan::injection::RecoveryState;
 
 /// Maximum interruption of the checks with which the time to recover still counts as measured.
-const MAX_CHECK_GAP: TimeDelta = TimeDelta::seconds(5);
+pub(super) const MAX_CHECK_GAP: TimeDelta = TimeDelta::seconds(5);
 
 /// Returns the message of a journal entry with the name of its target.
 pub(super) fn describe_entry(entry: &JournalEntry) -> String {

@@ -551,6 +551,9 @@ impl InjectionMachine<'_> {
         };
         // The system can have recovered while the operator could not check it.
         let latest = self.observations.interrupted_at.map_or(deadline, |at| deadline.max(at + CATCH_UP_TIME));
+        // After a late effect, the checks need some seconds to confirm that the system stays healthy.
+        let checks_started_at = self.status.reverted_at.filter(|_| self.has_waited_for_effect());
+        let latest = checks_started_at.map_or(latest, |at| latest.max(at + completion::MAX_CHECK_GAP));
         if self.has_reached(latest) && self.observations.recovery != RecoveryState::Unknown {
             let cause = if detail.is_empty() { String::new() } else { format!(": {detail}") };
             let message = format!(

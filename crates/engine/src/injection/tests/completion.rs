@@ -473,9 +473,15 @@ fn late_effect_of_pod_deletion_does_not_extend_recovery() {
         reverted_at: Some(effect_at),
         ..Default::default()
     });
-    world.now = effect_at;
-    let decide = |recovery| world.decide(&InjectionObservations { recovery, ..Default::default() }).status;
-    assert_eq!(decide(RecoveryState::Unhealthy { message: String::new() }).reason, reason::NOT_RECOVERED);
-    let healthy = decide(RecoveryState::Healthy { at: effect_at, unhealthy_at: None });
+    let mut decide = |seconds, recovery| {
+        world.now = effect_at + TimeDelta::seconds(seconds);
+        world.decide(&InjectionObservations { recovery, ..Default::default() }).status
+    };
+    for (seconds, expected) in [(3, reason::RECOVERING), (5, reason::NOT_RECOVERED)] {
+        assert_eq!(decide(seconds, RecoveryState::Unhealthy { message: String::new() }).reason, expected);
+    }
+    let healthy = decide(3, RecoveryState::Healthy { at: effect_at, unhealthy_at: None });
     assert_eq!((healthy.phase, healthy.time_to_recover_seconds), (InjectionPhase::Recovered, None));
+    let late = RecoveryState::Healthy { at: effect_at + TimeDelta::seconds(1), unhealthy_at: Some(effect_at) };
+    assert_eq!(decide(5, late).reason, reason::NOT_RECOVERED);
 }
