@@ -51,6 +51,9 @@ fn nap(name: &str, duration: &str) -> Value {
 }
 
 /// Returns all runs. `http` is the URL of a server that responds with JSON and status code 200.
+///
+/// A step must not change a field that an `apply` step has set. If two operators run, both can send the request of that step, and the
+/// slower one would undo the change.
 #[must_use]
 pub fn runs(http: &str) -> Vec<Run> {
     let run = |name, expected, spec| Run { name, expected, spec };
@@ -134,18 +137,15 @@ fn pods() -> Value {
 
 fn objects(http: &str, map: &Value) -> Value {
     // The step fails if the operator evaluates an older state than that of the previous step (S13).
-    let wait_for_value = |ready: &str| {
-        json!({"objectRef": map, "successCondition": format!("object.data.ready == '{ready}'"),
-            "failureCondition": format!("object == null || object.data.ready != '{ready}'")})
-    };
+    let expect = |condition: &str| json!({"objectRef": map, "successCondition": condition, "failureCondition": format!("object == null || !({condition})")});
     json!({
         "cycles": 2, "cooldown": "200ms", "results": {"retention": {"succeeded": 1}},
         "phases": [
             {"name": "create", "steps": [
                 {"name": "thing", "apply": {"deleteAfter": "Cycle", "manifest": config_map("thing")}},
-                {"name": "is-new", "wait": wait_for_value("no")},
-                {"name": "ready", "patch": {"objectRef": map, "patch": {"data": {"ready": "yes"}}}},
-                {"name": "is-ready", "wait": wait_for_value("yes")},
+                {"name": "is-new", "wait": expect("!has(object.data.patched)")},
+                {"name": "change", "patch": {"objectRef": map, "patch": {"data": {"patched": "yes"}}}},
+                {"name": "is-changed", "wait": expect("has(object.data.patched)")},
                 {"name": "other", "resource": {"deleteAfter": "Phase", "successCondition": "object.data.ready == 'no'",
                     "manifest": {"apiVersion": "v1", "kind": "ConfigMap", "data": {"ready": "no"}}}},
                 {"name": "request", "http": {"url": http}, "outputs": [{"name": "code", "value": "response.status"}]},
@@ -166,8 +166,8 @@ fn scaled() -> Value {
         "cycles": 1,
         "phases": [{"name": "work", "steps": [
             {"name": "create", "apply": {"manifest": {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "scaled"},
-                "spec": {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}}}},
-            {"name": "up", "scale": {"objectRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "scaled"}, "replicas": 1}},
+                "spec": {"selector": {"matchLabels": labels}, "template": template}}}},
+            {"name": "up", "scale": {"objectRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "scaled"}, "replicas": 2}},
             {"name": "job", "job": {"spec": job}},
         ]}],
     })
