@@ -374,7 +374,13 @@ impl InjectionMachine<'_> {
             && self.plan.is_ok_and(|plan| plan.duration.is_zero())
             && !self.has_reached(deadline + timeout.as_chrono())
         {
-            return self.check_effect();
+            self.check_effect();
+            // If the effect is late, the system can exceed the timeout of its recovery before that.
+            let recovery = self.plan.ok().and_then(|plan| plan.recovery.as_ref());
+            if recovery.is_some_and(|recovery| self.has_reached(deadline + recovery.timeout.as_chrono())) {
+                self.effects.push(InjectionEffect::CheckRecovery);
+            }
+            return;
         }
         let is_due = self.has_reached(deadline);
         if !is_due {

@@ -465,13 +465,24 @@ fn late_effect_of_pod_deletion_does_not_extend_recovery() {
     let spec = json!({"patch": null, "podKill": {}, "target": {"name": "web"}, "effect": state("30s"), "recovery": state("5s")});
     let mut world = World::new(&spec);
     let (injected_at, effect_at) = (world.now, world.now + TimeDelta::seconds(9));
-    world.injection.status = Some(soak_api::FailureInjectionStatus {
-        phase: InjectionPhase::Recovering,
+    let injected = soak_api::FailureInjectionStatus {
+        phase: InjectionPhase::Injected,
         journal: vec![soak_api::failureinjection::JournalEntry::default()],
         injected_at: Some(injected_at),
+        deadline: Some(injected_at),
+        ..Default::default()
+    };
+    world.injection.status = Some(injected.clone());
+    for (seconds, is_checked) in [(4, false), (5, true)] {
+        world.now = injected_at + TimeDelta::seconds(seconds);
+        let effects = world.decide(&InjectionObservations::default()).effects;
+        assert_eq!(effects.contains(&InjectionEffect::CheckRecovery), is_checked, "{effects:?}");
+    }
+    world.injection.status = Some(soak_api::FailureInjectionStatus {
+        phase: InjectionPhase::Recovering,
         effect_observed_at: Some(effect_at),
         reverted_at: Some(effect_at),
-        ..Default::default()
+        ..injected
     });
     let mut decide = |seconds, recovery| {
         world.now = effect_at + TimeDelta::seconds(seconds);
