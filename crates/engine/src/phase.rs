@@ -147,6 +147,10 @@ pub(super) fn advance(
             }
         }
     }
+    // If the failure of such a step were not tolerated, the phase would have failed.
+    for index in find_late_retries(plan, &phase.steps) {
+        step::cancel_retry(&section.step_input(plan, &plan.steps[index], None), &mut phase.steps[index], context);
+    }
     let mut complete = true;
     for group in &plan.groups {
         let mut has_result = false;
@@ -286,20 +290,25 @@ fn find_failure(
     } else {
         plan.find_failed_step(&phase.steps)
     };
-    failed.map(failure_of_step).or(interruption).or_else(|| find_late_retry(plan, &phase.steps))
+    failed.map(failure_of_step).or(interruption).or_else(|| failure_of_late_retry(plan, &phase.steps))
 }
 
-/// Returns the failure of a background step whose retry was not ready before the later steps finished.
-fn find_late_retry(plan: &PhasePlan, steps: &[StepStatus]) -> Option<Failure> {
-    let last = plan.groups.iter().rfind(|group| !group.background && !group.independent)?;
-    if !is_complete(last, plan, steps) {
-        return None;
-    }
-    let is_retrying = |(plan, step): &(&StepPlan, &StepStatus)| {
+/// Returns the indexes of the background steps whose retry was not ready before the later steps finished.
+fn find_late_retries(plan: &PhasePlan, steps: &[StepStatus]) -> Vec<usize> {
+    let last = plan.groups.iter().rfind(|group| !group.background && !group.independent);
+    let Some(last) = last.filter(|last| is_complete(last, plan, steps)) else { return Vec::new() };
+    let is_retrying = |index: &usize| {
+        let (plan, step) = (&plan.steps[*index], &steps[*index]);
         let is_down = step.state == StepState::Waiting || step.state == StepState::Active && !step.ready;
-        plan.background && plan.timing.is_none() && !plan.continue_on_failure && step.failed_attempts > 0 && is_down
+        plan.background && plan.timing.is_none() && step.failed_attempts > 0 && is_down
     };
-    let (_, step) = plan.steps.iter().zip(steps).take(last.steps.start).find(is_retrying)?;
+    (0..last.steps.start).filter(is_retrying).collect()
+}
+
+/// Returns the failure of a late retry that the phase doesn't tolerate.
+fn failure_of_late_retry(plan: &PhasePlan, steps: &[StepStatus]) -> Option<Failure> {
+    let index = find_late_retries(plan, steps).into_iter().find(|index| !plan.steps[*index].continue_on_failure)?;
+    let step = &steps[index];
     let failed = step.previous_attempts.iter().rfind(|attempt| attempt.reason != reason::ATTEMPT_LOST)?;
     let message =
         format!("step {}: {}; the other steps finished before its retry was ready", step.name, failed.message);

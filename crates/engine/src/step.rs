@@ -304,6 +304,19 @@ pub(super) fn stop(input: &StepInput<'_>, step: &mut StepStatus, context: &mut C
     }
 }
 
+/// Fails a background step whose retry was not ready before the other steps of its phase finished.
+pub(super) fn cancel_retry(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Context<'_>) {
+    let message = "the other steps of the phase finished before the retry of this background step was ready";
+    if step.state == StepState::Active {
+        set_message(step, reason::UNFINISHED, message);
+        step.transient = Some(false);
+        return stop(input, step, context);
+    }
+    fail(step, reason::UNFINISHED, message, context.now);
+    step.retry_at = None;
+    classify(input.plan, step);
+}
+
 /// Ends the attempt of a stopping step that runs nothing in a cluster.
 fn finish_stopping(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Context<'_>) {
     if is_stopping_after_failure(step) {
@@ -589,9 +602,14 @@ pub(super) fn is_stopping_after_failure(step: &StepStatus) -> bool {
 pub(super) fn will_be_retried(plan: &StepPlan, step: &StepStatus, section: &Scope) -> bool {
     let mut failure = failure_from_status(step);
     plan.rules.classify(&mut failure);
-    plan.retry.as_ref().is_some_and(|retry| {
-        step.failed_attempts < retry.limit && is_condition_met(retry.when.as_ref(), &failure, &plan.scope(section))
-    })
+    retry_delay(plan, step.failed_attempts + 1, &failure, &plan.scope(section)).is_some()
+}
+
+/// Returns the delay before the next attempt, or `None` if `retry` doesn't allow one.
+fn retry_delay(plan: &StepPlan, failed_attempts: u32, failure: &Failure, scope: &Scope) -> Option<TimeDelta> {
+    let retry = plan.retry.as_ref()?;
+    let is_allowed = failed_attempts <= retry.limit && is_condition_met(retry.when.as_ref(), failure, scope);
+    is_allowed.then(|| backoff(retry.backoff.as_chrono(), failed_attempts))
 }
 
 fn count_failure(plan: &StepPlan, step: &mut StepStatus, context: &Context<'_>) {
@@ -606,18 +624,13 @@ fn count_failure(plan: &StepPlan, step: &mut StepStatus, context: &Context<'_>) 
 fn retry_or_fail(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Context<'_>) {
     let StepInput { plan, scope, .. } = input;
     count_failure(plan, step, context);
-    let failure = failure_from_status(step);
-    let allowed_retry = plan
-        .retry
-        .as_ref()
-        .filter(|retry| step.failed_attempts <= retry.limit && is_condition_met(retry.when.as_ref(), &failure, scope));
-    let Some(retry) = allowed_retry else {
+    let Some(delay) = retry_delay(plan, step.failed_attempts, &failure_from_status(step), scope) else {
         step.state = StepState::Failed;
         return;
     };
     record_failed_attempt(step, context.now);
     step.state = StepState::Waiting;
-    step.retry_at = Some(context.now + backoff(retry.backoff.as_chrono(), step.failed_attempts));
+    step.retry_at = Some(context.now + delay);
 }
 
 /// Returns whether the condition of a retry rule is true. A condition that can't be evaluated is false.

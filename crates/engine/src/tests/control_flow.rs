@@ -391,6 +391,21 @@ fn background_step_must_be_ready_again_before_other_steps_finish() {
 }
 
 #[test]
+fn late_retry_of_tolerated_background_step_fails_without_delaying_phase() {
+    for (backoff, retry) in [("1m", Behavior::Runs), ("1s", Behavior::StaysPending)] {
+        let fields = json!({"background": true, "continueOnFailure": true, "retry": {"limit": 3, "backoff": backoff}});
+        let test = json!({"name": "test", "sleep": {"duration": "15s"}});
+        let work = json!({"name": "work", "steps": [pod_with("load", &fields), test]});
+        let spec = json!({"phases": [work, {"name": "later", "steps": [pod("later")]}]});
+        let mut world = World::new(spec).behavior("load", &[FAILS, retry]).behavior("later", &[Behavior::Runs]);
+        let section = world.advance_seconds(25).current_section.unwrap();
+        let (phase, load) = (&section.phases[0], &section.phases[0].steps[0]);
+        assert_eq!(phase.outcome, Some(Outcome::Succeeded), "{backoff}");
+        assert_eq!((load.state, load.reason.as_str(), load.tolerated), (StepState::Failed, reason::UNFINISHED, true));
+    }
+}
+
+#[test]
 fn evicted_background_pod_fails_although_it_was_stopped() {
     for exit_code in [Some(143), None] {
         let spec = spec_with_steps(json!([background("load"), pod("say")]));
