@@ -22,7 +22,7 @@ monitors:
       kind: Deployment
       namespace: shop
       name: shop                                 # or a selector
-    value: object.status.?readyReplicas.orValue(0)
+    value: object.?status.?readyReplicas.orValue(0)
     alerts:
       - name: TooFewReplicas
         when: value < 2

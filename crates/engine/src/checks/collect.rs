@@ -124,7 +124,7 @@ fn read_output(output: &OutputValue, statistic: Statistic) -> Option<Sketch> {
     }
 }
 
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the conversion saturates")]
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the count is in the range of the type")]
 fn read_histogram(histogram: &str, statistic: Statistic) -> Option<Sketch> {
     let mut all = Sketch::default();
     for bucket in histogram.trim().split_terminator(',') {
@@ -134,7 +134,7 @@ fn read_histogram(histogram: &str, statistic: Statistic) -> Option<Sketch> {
         if statistic.quantile().is_some() || statistic == Statistic::Max {
             value = value.clamp(f32::MIN.into(), f32::MAX.into());
         }
-        if count != 0.0 && !(count > 0.0 && all.record_many(value, count.round() as u32)) {
+        if count != 0.0 && !(count > 0.0 && count <= u32::MAX.into() && all.record_many(value, count.round() as u32)) {
             return None;
         }
     }

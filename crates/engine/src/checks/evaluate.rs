@@ -1,6 +1,6 @@
 //! Computes the statistic of a check, compares it with the thresholds, and explains the result.
 
-use super::collect::CheckSamples;
+use super::{collect::CheckSamples, counts_restarts};
 use crate::{Context, monitor, verdict::DEFAULT_CONFIDENCE};
 use soak_analysis::{Measurement, Range, Verdict, growth};
 use soak_api::{
@@ -10,14 +10,12 @@ use soak_api::{
 };
 use soak_plan::{
     Plan,
-    monitor::{MAX_PODS, MonitorPlan},
+    monitor::{MAX_PODS, MonitorPlan, RESTARTS},
     plan::{AcceptedPlan, CheckPlan, MetricSource},
 };
 
 /// Relative error that sums of floating-point numbers can have.
 const ROUNDING: f64 = 1e-12;
-/// Resource of a `podUsage` monitor that counts the restarts since the creation of a pod.
-const RESTARTS: &str = "restarts";
 
 /// Returns the result of a check.
 pub(super) fn evaluate(
@@ -113,9 +111,7 @@ impl Evaluation<'_> {
         let (CheckSamples { values, divisors, problems }, confidence) = (&self.samples, self.confidence);
         let measurement = match self.check.statistic {
             Statistic::Min => Measurement::exact(values.min()?),
-            Statistic::Max if matches!(&self.check.metric.source, MetricSource::Usage { resource, .. } if resource == RESTARTS) => {
-                Measurement::exact(self.count_restarts()?)
-            }
+            Statistic::Max if counts_restarts(self.check) => Measurement::exact(self.count_restarts()?),
             Statistic::Max => Measurement::exact(values.max()?),
             Statistic::Sum => Measurement::exact(values.sum()),
             Statistic::Mean => values.mean(confidence)?,

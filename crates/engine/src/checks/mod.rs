@@ -7,6 +7,8 @@ pub mod baseline;
 mod collect;
 mod evaluate;
 
+use chrono::{DateTime, Utc};
+
 use super::{Context, monitor};
 use collect::CheckSamples;
 use soak_api::{
@@ -16,6 +18,7 @@ use soak_api::{
 };
 use soak_plan::{
     Plan,
+    monitor::RESTARTS,
     plan::{CheckPlan, CoveragePlan, MetricSource},
     scope,
 };
@@ -52,31 +55,50 @@ pub(super) fn add_cycle(plan: &Plan, cycle: &SectionStatus, status: &mut SoakRun
 
 /// Stores samples of monitors that fail a `Min` or `Max` check. Other samples are stored after the cycle, so a restart loses them.
 pub(super) fn store_extremes(plan: &Plan, status: &mut SoakRunStatus, context: &Context<'_>) {
-    let Some(first_cycle_at) = status.alerts.as_ref().and_then(|alerts| alerts.first_cycle_at) else { return };
-    let checks = plan.criteria.checks.iter().filter(|check| matches!(check.metric.source, MetricSource::Monitor(_)));
-    let ranges = |check: &CheckPlan| [Some(check.range), check.accepted.as_ref().map(|accepted| accepted.range)];
-    for (check, range) in checks.flat_map(|check| ranges(check).into_iter().flatten().map(move |range| (check, range)))
-    {
+    for check in plan.criteria.checks.iter().filter(|it| matches!(it.statistic, Statistic::Min | Statistic::Max)) {
+        let Some(monitor) = plan.monitors.iter().find(|it| check.metric.source.monitor() == Some(&it.name)) else {
+            continue;
+        };
+        if counts_restarts(check) {
+            monitor::store_restarts(monitor, status, context);
+        } else if let Some(first_cycle_at) = status.alerts.as_ref().and_then(|alerts| alerts.first_cycle_at) {
+            store_failing_sample(check, first_cycle_at, status.checks.get_or_insert_default(), context);
+        }
+    }
+}
+
+/// Stores the first sample outside of the thresholds of a check, and the first one outside of its accepted thresholds.
+fn store_failing_sample(
+    check: &CheckPlan,
+    first_cycle_at: DateTime<Utc>,
+    state: &mut ChecksState,
+    context: &Context<'_>,
+) {
+    let mut new = CheckSamples::default();
+    new.add_monitor(check, context.observations, state.period.unwrap_or((first_cycle_at, first_cycle_at)), i64::MAX);
+    for range in std::iter::once(check.range).chain(check.accepted.as_ref().map(|accepted| accepted.range)) {
         let failing_sample = |samples: &CheckSamples| match check.statistic {
             Statistic::Min => samples.values.min().filter(|value| *value < range.min),
-            Statistic::Max => samples.values.max().filter(|value| *value > range.max),
-            _ => None,
+            _ => samples.values.max().filter(|value| *value > range.max),
         };
-        let state = status.checks.get_or_insert_default();
-        let mut new = CheckSamples::default();
-        new.add_monitor(
-            check,
-            context.observations,
-            state.period.unwrap_or((first_cycle_at, first_cycle_at)),
-            i64::MAX,
-        );
         let Some(value) = failing_sample(&new) else { continue };
         let mut stored = CheckSamples::load(check, state);
         if failing_sample(&stored).is_none() {
-            stored.values.sketch.record(value);
+            // The resources of pods have no sketch, and a sketch would take precedence over their series.
+            if new.values.sketch.is_empty() {
+                stored.values.series.record(context.now.timestamp_millis(), value);
+            } else {
+                stored.values.sketch.record(value);
+            }
             stored.store(check, state);
         }
     }
+}
+
+/// Returns whether a check counts the restarts of each pod since its first sample.
+fn counts_restarts(check: &CheckPlan) -> bool {
+    check.statistic == Statistic::Max
+        && matches!(&check.metric.source, MetricSource::Usage { resource, .. } if resource == RESTARTS)
 }
 
 /// Evaluates all checks, including the samples that monitors have taken since the latest cycle.

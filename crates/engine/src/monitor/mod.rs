@@ -58,6 +58,8 @@ pub(super) fn variable(plan: &Plan, status: &SoakRunStatus, observations: &Obser
         let mut summary = json!({"samples": 0, "alerts": fired});
         if let Some(total) = series.total() {
             let Bucket { count, min, mean, max, index: _ } = total;
+            // A cast would turn 0.1 into 0.10000000149.
+            let [min, mean, max] = [min, mean, max].map(|it| it.to_string().parse::<f64>().ok());
             summary = json!({"samples": count, "minimum": min, "mean": mean, "maximum": max, "alerts": fired});
         }
         (monitor.name.clone(), summary)
@@ -404,6 +406,18 @@ pub(super) fn archive_section(plan: &Plan, until: DateTime<Utc>, status: &mut So
         excess -= usize::from(remove);
         !remove
     });
+}
+
+/// Stores the first and the latest number of restarts of each pod. Otherwise, a new operator would not know the restarts in this section.
+pub(super) fn store_restarts(monitor: &MonitorPlan, status: &mut SoakRunStatus, context: &Context<'_>) {
+    let (Some(alerts), Some(observation)) = (&mut status.alerts, context.observations.monitors.get(&monitor.name))
+    else {
+        return;
+    };
+    let stored = monitor_status(alerts, &monitor.name);
+    let mut pods = pod_series(stored, monitor);
+    pods.merge_restarts(&observation.pods);
+    stored.pods = pods.to_text();
 }
 
 /// Returns the samples of the run from the status. Samples that can't be parsed are dropped.

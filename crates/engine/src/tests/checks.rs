@@ -333,6 +333,65 @@ fn restarts_before_run_do_not_count() {
 }
 
 #[test]
+fn usage_that_fails_check_survives_restart_of_operator() {
+    for (resource, before, after) in [("restarts", [0, 0], 1), ("restarts", [0, 1], 1), ("disk", [0, 1], 0)] {
+        let fields =
+            json!({"metric": format!("monitors.m.{resource}"), "statistic": "Max", "max": 0, "minSamples": 20});
+        let sleep = json!([{"name": "nap", "sleep": {"duration": "60s"}}]);
+        let monitors = json!([{"name": "m", "interval": "1s", "podUsage": {}}]);
+        let rest = json!({"cycles": 1, "monitors": monitors, "criteria": check(fields)});
+        let mut world = World::new(merge(spec_with_steps(sleep), rest));
+        let plan = world.plan().monitors[0].clone();
+        for second in 0..70 {
+            if second == 10 {
+                world.monitors.clear();
+            }
+            let value = before.get(second / 5).unwrap_or(&after);
+            let pod = Subject { name: "a".into(), sample: None, value: json!({"uid": "a", resource: value}) };
+            let at = world.now;
+            let observation = world.monitors.entry("m".into()).or_insert_with(|| MonitorObservation::new(&plan, at));
+            observation.update(at, evaluate(&plan, &Scope::new(), vec![pod]), true);
+            world.advance_seconds(1);
+        }
+        expect(&world.status(), RunPhase::Failed, "is 1 ");
+    }
+}
+
+#[test]
+fn early_stop_waits_until_monitor_has_seen_enough_of_run() {
+    let alerts = json!([{"name": "High", "when": "value > 5.0", "policy": "FailRun"}]);
+    let monitor = json!({"name": "m", "interval": "1s", "promql": {"url": "http://p", "query": "q"}, "alerts": alerts});
+    let criteria = json!({"minSuccessRate": "0.1", "earlyStop": "WhenSettled"});
+    let sleep = json!([{"name": "nap", "sleep": {"duration": "10s"}}]);
+    let rest = json!({"cycles": 10, "monitors": [monitor], "criteria": criteria});
+    let mut world = World::new(merge(spec_with_steps(sleep), rest));
+    let plan = world.plan().monitors[0].clone();
+    for second in 0..40 {
+        let at = world.now;
+        let observation = world.monitors.entry("m".into()).or_insert_with(|| MonitorObservation::new(&plan, at));
+        observation.update(at, if second < 8 { Err(MonitorError("down".into())) } else { Ok(Vec::new()) }, true);
+        world.advance_seconds(1);
+    }
+    assert_eq!((world.status().phase, world.status().cycles.completed), (RunPhase::Succeeded, 2));
+}
+
+#[test]
+fn summary_of_monitor_has_samples_as_they_were_measured() {
+    let steps = json!([
+        {"name": "nap", "sleep": {"duration": "5s"}},
+        {"name": "check", "assert": {"conditions": [{"expression": "monitors.m.maximum == 0.1"}]}},
+    ]);
+    let monitors = json!([{"name": "m", "promql": {"url": "http://p", "query": "q"}}]);
+    let mut world = World::new(merge(spec_with_steps(steps), json!({"cycles": 1, "monitors": monitors})));
+    let plan = world.plan().monitors[0].clone();
+    let mut observation = MonitorObservation::new(&plan, world.now);
+    let subject = Subject { name: "a".into(), sample: Some(0.1), value: json!({}) };
+    observation.update(world.now, evaluate(&plan, &Scope::new(), vec![subject]), true);
+    world.monitors.insert("m".into(), observation);
+    assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded, "{}", world.status().message);
+}
+
+#[test]
 fn lost_output_of_killed_step_prevents_success() {
     let world = World::new(spec(3, check(json!({"statistic": "Sum", "max": 0}))));
     let killed = StepResult { exit_code: Some(137), ..StepResult::succeeded() };

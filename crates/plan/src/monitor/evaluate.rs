@@ -69,8 +69,8 @@ pub struct SubjectEvaluation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MonitorError(pub String);
 
-/// Evaluates the rules of a monitor. `scope` contains `run` and `params`. A condition on a missing field is not met. If the verdict
-/// depends on the condition, this is also an error, because the name of the field can be misspelled.
+/// Evaluates the rules of a monitor. `scope` contains `run` and `params`. A condition on a missing field, object or response is not met.
+/// If the verdict depends on the condition, this is also an error, because a name can be misspelled.
 ///
 /// # Errors
 ///
@@ -93,7 +93,9 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
     let Subject { name, sample, value } = subject;
     let name = shorten_name(name);
     let usage = matches!(plan.source, Source::PodUsage(_)).then(|| usage::samples(&name, &value));
-    let exists = !value.is_null();
+    // Without a response, `response.error` contains the reason.
+    let request_error = value["error"].as_str().filter(|_| matches!(plan.source, Source::Http(_))).map(str::to_owned);
+    let is_absent = value.is_null();
     let mut scope = scope.clone().with(plan.source.variable(), value);
     scope.set("value", sample.map_or(Value::Null, Value::from));
     let mut missing_value = None;
@@ -103,6 +105,7 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
         Err(error) => (None, Some(error)),
     };
     let has_value = error.is_none();
+    let absence = request_error.clone().or_else(|| is_absent.then(|| format!("{name} does not exist")));
     scope.set("value", sample.map_or(Value::Null, Value::from));
     let (mut matched_rules, mut failed_rules) = (Vec::new(), Vec::new());
     for (index, rule) in plan.rules.iter().enumerate() {
@@ -112,21 +115,22 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
             failed_rules.push(index);
             continue;
         }
-        let decides = exists && (plan.is_checked || rule.policy != AlertPolicy::Record);
+        let decides = plan.is_checked || rule.policy != AlertPolicy::Record;
         match when.evaluate(&scope) {
             Ok(true) => {
                 let prefix = sample.map_or_else(String::new, |sample| format!("value {sample}: "));
-                // Without a response, `response.error` contains the reason.
-                let error = scope.get("response").and_then(|response| response["error"].as_str());
-                let error = error.map_or_else(String::new, |error| format!("; {error}"));
+                let error = request_error.as_ref().map_or_else(String::new, |error| format!("; {error}"));
                 let cause = format!("{prefix}{}{error}", when.source());
                 matched_rules.push((index, text::cut(&cause, MAX_CAUSE_BYTES)));
             }
             Ok(false) => {}
             // Without a sample, conditions on `value` are not met.
-            Err(_) if sample.is_none() && needs_value() => error = error.or(missing_value.clone().filter(|_| decides)),
+            Err(_) if sample.is_none() && needs_value() => {
+                error = error.or_else(|| absence.clone().or(missing_value.clone()).filter(|_| decides));
+            }
             Err(problem) if problem.is_missing() => {
-                error = error.or_else(|| decides.then(|| format!("alert {}: {problem}", rule.name)));
+                let problem = absence.clone().unwrap_or_else(|| format!("alert {}: {problem}", rule.name));
+                error = error.or(decides.then_some(problem));
             }
             Err(problem) => {
                 failed_rules.push(index);
@@ -357,6 +361,7 @@ impl MonitorObservation {
             }
         }
         self.pods.record(now.timestamp_millis(), &pods);
+        changed |= self.is_checked && !pods.is_empty();
         changed |= active_conditions.len() != before || self.failed_conditions.as_ref() != Some(&failed_conditions);
         self.active_conditions = active_conditions;
         self.failed_conditions = Some(failed_conditions);
@@ -482,15 +487,31 @@ mod tests {
             let alerts = json!([{"name": "A", "when": when, "policy": policy}]);
             let monitor = json!({"name": "m", "resource": resource, "value": value, "alerts": alerts});
             let plan = super::super::parse(&[serde_json::from_value(monitor).unwrap()]).unwrap().remove(0);
-            let subject = Subject { name: String::new(), sample: None, value: object };
+            let subject = Subject { name: "x".into(), sample: None, value: object };
             evaluate(&plan, &Scope::new(), vec![subject]).unwrap().remove(0).error
         };
         let object = || json!({"status": {}});
         for (value, when) in [("object.status.ready", "value < 1"), ("1", "object.status.ready < 1")] {
             assert!(error(value, when, "FailCycle", object()).is_some_and(|it| it.contains("ready")), "{when}");
             assert_eq!(error(value, when, "Record", object()), None);
-            assert_eq!(error(value, when, "FailCycle", Value::Null), None, "the object does not exist");
+            assert_eq!(error(value, when, "FailCycle", Value::Null).as_deref(), Some("x does not exist"));
         }
+        assert_eq!(error("object.?status.?ready.orValue(0)", "value < 1", "FailCycle", Value::Null), None);
+        assert_eq!(error("1", "object != null && object.status.ready < 1", "FailCycle", Value::Null), None);
         assert_eq!(error("object.status.ready", "value == null || value < 1", "FailCycle", object()), None);
+    }
+
+    #[test]
+    fn refused_request_fails_monitor_whose_verdict_needs_its_duration() {
+        let error = |when: &str| {
+            let alerts = json!([{"name": "A", "when": when, "policy": "FailRun"}]);
+            let monitor = json!({"name": "m", "http": {"url": "http://shop"}, "alerts": alerts});
+            let plan = super::super::parse(&[serde_json::from_value(monitor).unwrap()]).unwrap().remove(0);
+            let subject =
+                Subject { name: String::new(), sample: None, value: json!({"status": 0, "error": "refused"}) };
+            evaluate(&plan, &Scope::new(), vec![subject]).unwrap().remove(0).error
+        };
+        assert_eq!(error("value > 500").as_deref(), Some("refused"));
+        assert_eq!(error("value != null && value > 500"), None);
     }
 }

@@ -12,8 +12,10 @@ const MAX_UID_BYTES: usize = 64;
 
 /// Maximum number of pods with series per monitor.
 pub const MAX_PODS: usize = 16;
+/// Resource that counts the restarts since the creation of a pod.
+pub const RESTARTS: &str = "restarts";
 /// Resources with a series. The variable `usage` has fields with the same names.
-pub(crate) const RESOURCES: [&str; 4] = ["cpu", "memory", "disk", "restarts"];
+pub(crate) const RESOURCES: [&str; 4] = ["cpu", "memory", "disk", RESTARTS];
 
 /// Returns the samples of a pod from the variable `usage`.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the conversion saturates")]
@@ -56,6 +58,22 @@ impl PodSeries {
     /// Adds the buckets of `other` that end after `from`, but not after `until` (milliseconds after 1970).
     pub fn merge_range(&mut self, other: &Self, from: i64, until: i64) {
         self.add(&other.pods, |series, new| series.merge_range(new, from, until));
+    }
+
+    /// Adds the lowest and the highest number of restarts of each pod in `other`, unless they are in the range of its series.
+    pub fn merge_restarts(&mut self, other: &Self) {
+        for pod in &other.pods {
+            let Some(series) = pod.series.get(RESTARTS) else { continue };
+            let (Some(new), Some(end)) = (series.total(), series.end()) else { continue };
+            for count in [new.min, new.max] {
+                let known =
+                    self.pods.iter().find(|it| it.uid == pod.uid).and_then(|it| it.series.get(RESTARTS)?.total());
+                if known.is_none_or(|known| !(known.min..=known.max).contains(&count)) {
+                    let series = [(RESTARTS.to_owned(), count.into())].into();
+                    self.record(end - 1, &[PodUsage { series, ..pod.map(|_| 0.0) }]);
+                }
+            }
+        }
     }
 
     fn add<T>(&mut self, pods: &[PodUsage<T>], add: impl Fn(&mut Series, &T)) {
