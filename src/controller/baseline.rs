@@ -68,7 +68,11 @@ async fn try_load(task_ctx: &TaskContext, spec: &Baseline) -> Result<BaselineDat
     if let Some(count) = spec.last_runs {
         loader.add_last_runs(count.into()).await?;
     } else if let Some(run) = spec.stored_run(&identity.namespace) {
-        loader.add_summary(&run, None).await?;
+        let digest = match records::object_store(task_ctx).await? {
+            Some(objects) => objects.summary_digest(&run).await?,
+            None => None,
+        };
+        loader.add_summary(&run, digest.as_deref()).await?;
     } else {
         let name = spec.run.as_deref().filter(|name| is_path_segment(name) && *name != identity.name);
         let name = name.ok_or_else(|| Problem::Unusable("run must be the name of another run".into()))?;
@@ -133,7 +137,7 @@ impl Loader<'_> {
         self.add_summary(&reference, Some(&digest.unwrap_or_default())).await
     }
 
-    /// Adds a summary from the store of this run. If the earlier run still exists, `digest` is the digest in its status.
+    /// Adds a summary from the store of this run. `digest` is from the status of the earlier run, or from its index.
     async fn add_summary(&mut self, run: &RunRef, digest: Option<&str>) -> Result<(), Problem> {
         let unusable = |problem: &str| Problem::Unusable(format!("the summary of run {} {problem}", run.name));
         let objects = records::object_store(self.task_ctx).await?;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use chrono::SubsecRound;
 use k8s_openapi::api::core::v1::Namespace;
-use kube::Api;
+use kube::{Api, Resource};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
@@ -19,18 +19,19 @@ use super::{
 use soak_actions::steps;
 use soak_analysis::Sketch;
 use soak_api::{
-    names::reason,
+    names::{event, reason},
     records::{
         CycleRecord, Environment, MetricSummary, RunRef, SectionSummary, SnapshotTrigger, SuccessRate, SummaryRecord,
         Verdict,
     },
     status::{self, Failure, PendingRecord, SoakRunStatus},
+    text,
 };
 use soak_net::{
     clock,
-    results::{ConfigMapRecord, ObjectStoreClient, RecordPart, RecordStore, StoreError, Stored},
+    results::{ConfigMapRecord, ObjectStoreClient, RecordPart, RecordStore, StoreError, Stored, StoredRecord},
 };
-use soak_plan::{RecordObservation, Validation};
+use soak_plan::{ObjectEvent, ObjectEventType, RecordObservation, Validation};
 
 /// Maximum time for which an uploaded record waits for the logs and artifacts that it lists. The upload is retried
 /// afterwards.
@@ -224,6 +225,7 @@ async fn forward_record(
             cache.streams.wait_until_stored(run.attempt, *record, ATTACHMENT_TIMEOUT).await?;
             cache.artifacts.wait_until_stored(run.attempt, *record, ATTACHMENT_TIMEOUT).await?;
             cache.replace_step_file_bytes(None);
+            report_lost_files(task_ctx, &objects, &stored).await?;
             config_maps.remove(&run, part).await
         }
         // An earlier process has uploaded the record and deleted the ConfigMap, but has not updated the status.
@@ -232,6 +234,23 @@ async fn forward_record(
             "the ConfigMap with the pending record {part} was deleted by another client"
         ))),
     }
+}
+
+/// Reports the logs and artifacts of a record that were never uploaded, for example because the operator restarted before that.
+async fn report_lost_files(
+    task_ctx: &TaskContext,
+    objects: &ObjectStoreClient,
+    stored: &StoredRecord,
+) -> Result<(), StoreError> {
+    let Ok(record) = stored.cycle() else { return Ok(()) };
+    let lost = objects.missing_files(&record).await?;
+    if !lost.is_empty() {
+        let message = format!("Files were lost while the object store was unavailable: {}", lost.join(", "));
+        let message = text::cut(&message, text::MESSAGE);
+        let note = ObjectEvent { type_: ObjectEventType::Warning, reason: event::FILES_LOST.into(), message };
+        task_ctx.ctx.events.record(task_ctx.run.object_ref(&()), note);
+    }
+    Ok(())
 }
 
 /// Returns the record of the finished section with its kind and cycle. With an object store, uploads the logs and

@@ -102,6 +102,7 @@ fn reason_and_message(plan: Option<&Plan>, status: &SoakRunStatus, context: &Con
             _ => describe_record_failure(status, context.observations)
                 .or_else(|| objects::describe_slow_deletion(status, context))
                 .or_else(|| describe_active_step(plan, status, status.current_section.as_ref()?))
+                .or_else(|| describe_pending_upload(status, context.observations))
                 .map_or_else(String::new, |cause| format!(". {cause}")),
         };
         return (termination.reason.clone(), text::cut(&format!("Finishing: {}{summary}", termination.message), 1_024));
@@ -167,6 +168,11 @@ fn describe_record_failure(status: &SoakRunStatus, observations: &Observations) 
         }
         _ => None,
     }
+}
+
+fn describe_pending_upload(status: &SoakRunStatus, observations: &Observations) -> Option<String> {
+    let error = observations.uploads.failure.as_ref().filter(|_| !status.records.pending_upload.is_empty())?;
+    Some(format!("Failed to upload the records to the object store; retrying: {error}"))
 }
 
 /// Describes the first step of a section that is running or waiting and has a message.

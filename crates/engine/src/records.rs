@@ -62,13 +62,14 @@ pub(super) fn is_paused(plan: &Plan, status: &SoakRunStatus) -> bool {
         .is_some_and(|max| !status.records.pending_upload.is_empty() && status.records.pending_upload.len() >= max)
 }
 
-/// Returns type, status, reason and message of the condition `RecordsStored`. `None` if the run has no object store.
+/// Returns type, status, reason and message of the condition `RecordsStored`. `None` if the run has no object store, or is not
+/// validated yet.
 pub(super) fn condition(
     plan: &Plan,
     status: &SoakRunStatus,
     context: &Context<'_>,
 ) -> Option<(&'static str, ConditionStatus, &'static str, String)> {
-    let max = plan.max_pending_records?;
+    let max = plan.max_pending_records.filter(|_| status.validated)?;
     let pending = status.records.pending_upload.len();
     let observations = context.observations;
     let error = [&observations.record, &observations.summary].into_iter().find_map(|record| match record {

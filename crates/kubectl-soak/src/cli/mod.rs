@@ -452,7 +452,9 @@ async fn read_baseline(cluster: &Cluster, run: &str, options: Baseline) -> Resul
 
 fn no_records_error(cluster: &Cluster, name: &str, attempt: u32, status: &SoakRunStatus) -> CliError {
     let cause = if attempt != status.attempt {
-        format!(" of attempt {attempt}")
+        format!(" of attempt {attempt} in the location that spec.results sets now")
+    } else if status.records.summary.is_some() {
+        ", because they were deleted, for example by the retention of the object store".to_owned()
     } else if status.phase.is_final() {
         format!(", because it ended before its first step: {}: {}", status.reason, status.message)
     } else {

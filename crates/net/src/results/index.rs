@@ -7,10 +7,12 @@ use futures::{FutureExt, TryStreamExt};
 use object_store::{ObjectMeta, path::Path};
 
 use super::{
+    configmap::RecordPart,
     kube_error::StoreError,
-    objects::{INDEX_FILE, ObjectStoreClient, read_each},
+    objects::{INDEX_FILE, ObjectStoreClient, read_each, record_file_name},
 };
 use soak_api::{
+    limits,
     object_store::ArchiveRetention,
     records::{Index, IndexSchema, IndexedFile, RunRef, digest},
 };
@@ -41,6 +43,21 @@ impl ObjectStoreClient {
         let index = Index { schema: IndexSchema::V1, run: run.clone(), written_at: now, files };
         let text = serde_json::to_vec_pretty(&index).unwrap_or_default();
         self.write_file(run, INDEX_FILE, text).await
+    }
+
+    /// Returns the digests of the records of an attempt by file name. The map is empty if the index is missing, invalid or too large.
+    pub(super) async fn indexed_digests(&self, run: &RunRef) -> Result<BTreeMap<String, String>, StoreError> {
+        let content = match self.read_file(run, INDEX_FILE).await {
+            Err(StoreError::Permanent(_)) => None,
+            content => content?,
+        };
+        let index = content.and_then(|content| limits::parse::<Index>(&content).ok());
+        Ok(index.into_iter().flat_map(|index| index.files).filter_map(|file| Some((file.path, file.digest?))).collect())
+    }
+
+    /// Returns the digest of the summary in the index of an attempt.
+    pub async fn summary_digest(&self, run: &RunRef) -> Result<Option<String>, StoreError> {
+        Ok(self.indexed_digests(run).await?.remove(&record_file_name(RecordPart::Summary)))
     }
 
     async fn index_file(
@@ -152,7 +169,7 @@ mod tests {
 
     use super::*;
     use crate::results::samples;
-    use crate::results::{ConfigMapRecord, RecordPart, RecordStore};
+    use crate::results::{ConfigMapRecord, RecordStore};
     use soak_api::Duration;
 
     fn attempt(name: &str, ended: Option<i64>, bytes: u64) -> StoredAttempt {

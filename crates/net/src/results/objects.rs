@@ -28,7 +28,7 @@ use super::{
 use crate::memory;
 use soak_api::{
     limits,
-    records::{CycleRecord, RunRef, digest},
+    records::{ArtifactsRecord, CycleRecord, RunRef, digest},
     text::cut,
 };
 
@@ -182,12 +182,38 @@ impl ObjectStoreClient {
 
     /// Returns whether a record exists.
     pub async fn has_record(&self, run: &RunRef, part: RecordPart) -> Result<bool, StoreError> {
-        let path = self.file_path(run, &record_file_name(part));
+        self.has_file(run, &record_file_name(part)).await
+    }
+
+    async fn has_file(&self, run: &RunRef, name: &str) -> Result<bool, StoreError> {
+        let path = self.file_path(run, name);
         match with_timeout(self.store.head(&path)).await {
             Ok(_) => Ok(true),
             Err(Error::NotFound { .. }) => Ok(false),
             Err(error) => Err(store_error(&self.error_context("find", &path), &error)),
         }
+    }
+
+    /// Returns the logs that a record names but that don't exist, and its directories of artifacts that lack files.
+    pub async fn missing_files(&self, record: &CycleRecord) -> Result<Vec<String>, StoreError> {
+        let mut missing = Vec::new();
+        for step in record.phases.iter().flat_map(|phase| &phase.steps) {
+            if let Some(log) = step.log.as_ref().and_then(|log| log.file.as_ref())
+                && !self.has_file(&record.run, log).await?
+            {
+                missing.push(log.clone());
+            }
+            if let Some(ArtifactsRecord { directory, count, .. }) = &step.artifacts {
+                let mut rest = *count;
+                let take = |_| {
+                    rest = rest.saturating_sub(1);
+                    rest > 0
+                };
+                self.for_each_file(&self.file_path(&record.run, directory), take).await?;
+                missing.extend((rest > 0).then(|| directory.clone()));
+            }
+        }
+        Ok(missing)
     }
 
     /// Checks that the records that were counted still exist.
@@ -206,7 +232,7 @@ impl ObjectStoreClient {
         }
         let more = if missing.len() > NAMED { ", …" } else { "" };
         Err(StoreError::Permanent(format!(
-            "{} of {} records no longer exist in {}/{directory}: {}{more}; restore them, and check the store for lifecycle rules",
+            "{} of {} records no longer exist in {directory} in {}: {}{more}; restore them, and check the store for lifecycle rules",
             missing.len(),
             counted.len(),
             self.url,
@@ -315,6 +341,12 @@ impl ObjectStoreClient {
         let found = read_each(parts.collect(), |(path, attempt, part)| self.read_record(path, attempt, part).boxed());
         let mut records: Vec<StoredRecord> = found.try_filter_map(async |record| Ok(record)).try_collect().await?;
         records.sort_by_key(|record| (record.attempt, record.part));
+        for attempt in records.chunk_by_mut(|one, other| one.attempt == other.attempt) {
+            let digests = self.indexed_digests(&RunRef { attempt: attempt[0].attempt, ..run.clone() }).await?;
+            for record in attempt {
+                record.is_intact &= digests.get(&record_file_name(record.part)).is_none_or(|it| *it == record.digest);
+            }
+        }
         Ok(records)
     }
 
@@ -525,12 +557,38 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn record_that_differs_from_index_is_not_intact() {
+        let objects = objects();
+        let part = RecordPart::Cycle(record().cycle);
+        objects.put(&ConfigMapRecord::from(&record())).await.unwrap();
+        objects.write_index(&run(), chrono::Utc::now()).await.unwrap();
+        assert!(objects.read(&run()).await.unwrap()[0].is_intact);
+        let edited = serde_json::to_vec(&CycleRecord { seconds: Some(1.0), ..record() }).unwrap();
+        objects.write_file(&run(), &record_file_name(part), edited).await.unwrap();
+        assert!(!objects.read(&run()).await.unwrap()[0].is_intact);
+    }
+
+    #[tokio::test]
+    async fn lost_log_and_artifacts_are_named() {
+        let (objects, mut record, file) = (objects(), record(), "logs/c000012/a/b-1.log.gz");
+        record.phases[0].steps[0].log.get_or_insert_default().file = Some(file.into());
+        let directory = "artifacts/c000012/a/b-1";
+        let artifacts = ArtifactsRecord { directory: directory.into(), count: 1, ..ArtifactsRecord::default() };
+        record.phases[0].steps[0].artifacts = Some(artifacts);
+        assert_eq!(objects.missing_files(&record).await.unwrap(), [file, directory]);
+        for name in [file, &format!("{directory}/50%.png")] {
+            objects.write_file(&record.run, name, Vec::new()).await.unwrap();
+        }
+        assert!(objects.missing_files(&record).await.unwrap().is_empty());
+    }
+
+    #[tokio::test]
     async fn missing_records_are_named() {
         let objects = objects();
         let counted = [RecordPart::Setup, RecordPart::Cycle(record().cycle)];
         let missing = objects.check_complete(&run(), &counted).await.unwrap_err();
         assert!(!missing.is_transient());
-        let named = "2 of 2 records no longer exist in memory/soak/";
+        let named = "2 of 2 records no longer exist in soak/";
         assert!(missing.to_string().contains(named) && missing.to_string().contains("setup.json, cycles/c000012.json"));
         objects.put(&ConfigMapRecord::from(&record())).await.unwrap();
         objects.check_complete(&run(), &counted[1..]).await.unwrap();
