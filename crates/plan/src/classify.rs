@@ -17,6 +17,7 @@ use soak_api::{
 const INFRASTRUCTURE: &[&str] = &[
     reason::INFRASTRUCTURE_ERROR,
     reason::PERMISSION_DENIED,
+    reason::ADDRESS_FORBIDDEN,
     reason::CLUSTER_UNREACHABLE,
     reason::IMPERSONATION_DENIED,
     reason::SERVICE_ACCOUNT_NOT_FOUND,
