@@ -40,10 +40,13 @@ fn helm_program() -> PathBuf {
 
 /// Runs Helm and returns its output. Panics if Helm fails.
 async fn helm(arguments: &[&str]) -> String {
+    succeeded(&format!("helm {}", arguments.join(" ")), &try_helm(arguments).await)
+}
+
+async fn try_helm(arguments: &[&str]) -> Output {
     let mut command = Command::new(helm_program());
     command.args(arguments).env("KUBECONFIG", kubeconfig());
-    let output = tokio::task::spawn_blocking(move || command.output()).await.unwrap().unwrap();
-    succeeded(&format!("helm {}", arguments.join(" ")), &output)
+    tokio::task::spawn_blocking(move || command.output()).await.unwrap().unwrap()
 }
 
 fn succeeded(command: &str, output: &Output) -> String {
@@ -143,6 +146,15 @@ async fn assert_run_survives(namespace: &Namespace, upgrade: impl Future<Output 
     );
 }
 
+/// Checks that an upgrade can't abandon an active fault, or start a second operator next to one without a lease.
+async fn assert_harmful_upgrades_are_rejected(upgrade: &[&str]) {
+    for change in ["--set=watchNamespace=default", "--set=leaderElection.enabled=true"] {
+        let output = try_helm(&[upgrade, &[change]].concat()).await;
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.contains("/active is active"), "{change}: {error}");
+    }
+}
+
 async fn assert_ttl_of_gitops_is_rejected(namespace: &Namespace) {
     let create = async |manager: &str, ttl: Option<&str>, annotation: &str| {
         let run = json!({
@@ -228,6 +240,7 @@ async fn installed_chart_executes_runs_and_uninstall_removes_everything() {
     })
     .await;
     assert_eq!(injections(&tenant).get("active").await.unwrap().status.unwrap().phase, InjectionPhase::Injected);
+    assert_harmful_upgrades_are_rejected(&arguments).await;
     assert_ttl_of_gitops_is_rejected(&tenant).await;
 
     tenant

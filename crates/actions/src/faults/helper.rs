@@ -369,8 +369,10 @@ async fn try_revert(
         if let Some(message) = describe_missing_target(ctx, entry).await {
             return Ok(EntryObservation::TargetDeleted { message });
         }
-        let message =
-            format!("{HELPERS_DISABLED}; reverting this fault requires them in namespace {}", task.pod.namespace);
+        let message = format!(
+            "reverting this fault requires node helpers in namespace {}; set nodeHelper in the chart values",
+            task.pod.namespace
+        );
         return Ok(EntryObservation::Retrying { message });
     };
     let first = helper_client(ctx, settings, &task.pod.name).await?;

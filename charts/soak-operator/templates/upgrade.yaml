@@ -1,0 +1,30 @@
+{{- /*
+Rejects an upgrade that would harm active runs and injections. If watchNamespace changes, the new operator may not revert their faults. If
+that value changes or leader election is turned on, the old and the new operator don't share a lease, so both would execute steps.
+
+`helm template` has no cluster, so that lookup returns nothing.
+*/}}
+{{- with lookup "apps/v1" "Deployment" .Release.Namespace (include "soak-operator.fullname" .) }}
+{{- $before := dict }}
+{{- range .spec.template.spec.containers }}
+{{- range .env }}
+{{- $_ := set $before .name .value }}
+{{- end }}
+{{- end }}
+{{- $watched := default "" $before.SOAK_WATCH_NAMESPACE }}
+{{- $change := "" }}
+{{- if ne $watched $.Values.watchNamespace }}
+{{- $change = "watchNamespace can't change" }}
+{{- else if and $.Values.leaderElection.enabled (eq (toString $before.SOAK_LEADER_ELECT) "false") }}
+{{- $change = "leaderElection.enabled can't change to true" }}
+{{- end }}
+{{- if and $change ($.Capabilities.APIVersions.Has "soak.dev/v1alpha1") }}
+{{- range $kind := list "FailureInjection" "SoakRun" }}
+{{- range (lookup "soak.dev/v1alpha1" $kind $watched "").items }}
+{{- if has "soak.dev/cleanup" (default (list) .metadata.finalizers) }}
+{{- fail (printf "%s while %s %s/%s is active: wait until all runs and injections have finished, or abort them" $change $kind .metadata.namespace .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
