@@ -209,7 +209,8 @@ fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, 
             && matches!(observation, Some(StepObservation::Unknown | StepObservation::Searching))
     };
     let finished_at = phase.steps.iter().filter_map(|step| step.finished_at).max();
-    phase.steps.iter().any(is_unknown) && finished_at.is_some_and(|at| !context.has_reached(at + OBSERVATION_TIMEOUT))
+    observed_steps(plan, phase).any(is_unknown)
+        && finished_at.is_some_and(|at| !context.has_reached(at + OBSERVATION_TIMEOUT))
 }
 
 /// Returns the number of conditions that a step evaluates if it starts now. A step that waits for its retry evaluates none.
@@ -365,22 +366,23 @@ pub(super) fn may_have_finished(
 
 /// Returns whether the operator still searches for the result of a step after a restart or an outage of the API server.
 fn is_searching_steps(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &Context<'_>) -> bool {
-    // The engine executes some steps itself, and needs no observation of them.
-    let is_observed =
-        |(plan, step): (&StepPlan, &StepStatus)| step.state == StepState::Active && !plan.action.is_internal();
     let is_outdated = context.observations.since.is_some() && context.outdated_until().is_some();
-    is_outdated && plan.steps.iter().zip(&phase.steps).any(is_observed)
+    is_outdated && observed_steps(plan, phase).any(|step| step.state == StepState::Active)
         || is_searching_after_restart(plan, phase, section, context)
 }
 
 /// Returns whether the operator has not yet found a step that started before its restart.
 fn is_searching_after_restart(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &Context<'_>) -> bool {
     let Some(since) = context.observations.since else { return false };
-    let searched = plan.steps.iter().zip(&phase.steps).filter(|(step_plan, _)| !step_plan.action.is_internal());
-    searched.map(|(_, step)| step).any(|step| {
+    observed_steps(plan, phase).any(|step| {
         step.started_at.is_some_and(|started| started < since)
             && context.observations.steps.get(&attempt_key(plan, step, section)) == Some(&StepObservation::Searching)
     })
+}
+
+/// Returns the steps that need observations. The engine executes the others itself.
+fn observed_steps<'a>(plan: &'a PhasePlan, phase: &'a PhaseStatus) -> impl Iterator<Item = &'a StepStatus> {
+    plan.steps.iter().zip(&phase.steps).filter(|(plan, _)| !plan.action.is_internal()).map(|(_, step)| step)
 }
 
 /// Returns the key of a step's current attempt.

@@ -607,7 +607,8 @@ pub(super) fn will_be_retried(plan: &StepPlan, step: &StepStatus, section: &Scop
 
 /// Returns the delay before the next attempt, or `None` if `retry` doesn't allow one.
 fn retry_delay(plan: &StepPlan, failed_attempts: u32, failure: &Failure, scope: &Scope) -> Option<TimeDelta> {
-    let retry = plan.retry.as_ref()?;
+    // An unfinished step has outlived its phase.
+    let retry = plan.retry.as_ref().filter(|_| failure.reason != reason::UNFINISHED)?;
     let is_allowed = failed_attempts <= retry.limit && is_condition_met(retry.when.as_ref(), failure, scope);
     is_allowed.then(|| backoff(retry.backoff.as_chrono(), failed_attempts))
 }

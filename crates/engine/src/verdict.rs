@@ -113,7 +113,9 @@ fn describe_missing_faults(plan: &Plan, status: &SoakRunStatus) -> String {
     };
     let steps = plan.phases.iter().flat_map(|phase| &phase.steps);
     let missing = steps.filter(|step| matches!(step.action, Action::Inject(_)) && !is_injected(step));
-    let names: Vec<&str> = missing.map(|step| step.path.as_str()).take(5).collect();
+    // The metrics have only the outputs of the last attempt.
+    let name = |step: &StepPlan| format!("{}{}", step.path, if step.retry.is_some() { " (last attempt)" } else { "" });
+    let names: Vec<String> = missing.map(name).take(5).collect();
     let problem = if status.cycles.failed == 0 { "never injected" } else { "not injected or not reverted" };
     if names.is_empty() { String::new() } else { format!("; faults that were {problem}: {}", names.join(", ")) }
 }

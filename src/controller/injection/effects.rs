@@ -18,7 +18,7 @@ use super::{
 use soak_actions::faults::{self, FaultContext, InjectionIdentity, RecoveryWatch};
 use soak_api::{
     FailureInjection,
-    failureinjection::{EntryState, JournalEntry, RevertAction},
+    failureinjection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
     names::reason,
 };
 use soak_net::{
@@ -387,7 +387,12 @@ impl InjectionReconciler<'_> {
         };
         let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);
         let mut recovery_watch: RecoveryWatch = self.cache.take_health();
-        let recovery = faults::check_recovery(&context, &mut recovery_watch).await;
+        let mut recovery = faults::check_recovery(&context, &mut recovery_watch).await;
+        // Before a late effect, the system can be healthy only because it has not noticed the fault.
+        if self.status().phase != InjectionPhase::Recovering {
+            recovery_watch.forget_health();
+            recovery = RecoveryState::Unknown;
+        }
         self.cache.set_health(recovery_watch);
         recovery
     }

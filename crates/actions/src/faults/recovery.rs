@@ -41,6 +41,13 @@ pub struct RecoveryWatch {
     healthy_since: Option<(Instant, DateTime<Utc>)>,
 }
 
+impl RecoveryWatch {
+    /// Forgets that the system was healthy, but not that it was unhealthy.
+    pub const fn forget_health(&mut self) {
+        self.healthy_since = None;
+    }
+}
+
 async fn resolve(ctx: &FaultContext<'_>, resource: &ResourceRef) -> Result<ObjectClient, ApiFailure> {
     let reference = ObjectRef {
         api_version: resource.api_version.clone(),

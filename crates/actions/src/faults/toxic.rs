@@ -67,6 +67,8 @@ pub(super) async fn list_proxies(ctx: &FaultContext<'_>, url: &str) -> Result<Va
 
 enum ToxicState {
     Active,
+    /// The toxic exists, but another client has changed its values.
+    Modified,
     Inactive,
     ProxyMissing,
 }
@@ -83,11 +85,26 @@ fn is_active(proxy: &Value, toxic: Option<&Value>) -> bool {
     }
 }
 
+/// Returns whether the toxic of a proxy has other numbers than `toxic`. The server ignores unknown attributes, and rounds the toxicity.
+fn is_modified(proxy: &Value, toxic: &Value) -> bool {
+    let differs =
+        |one: &Value, other: &Value| one.as_f64().zip(other.as_f64()).is_some_and(|(a, b)| (a - b).abs() > 1e-6);
+    let mut attributes = toxic["attributes"].as_object().into_iter().flatten();
+    let found = proxy["toxics"].as_array().into_iter().flatten().find(|it| toxic_name(it) == toxic_name(toxic));
+    found.is_some_and(|found| {
+        differs(&found["toxicity"], &toxic["toxicity"])
+            || attributes.any(|(name, value)| differs(&found["attributes"][name], value))
+    })
+}
+
 async fn read_state(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Result<ToxicState, String> {
     let response = send(ctx, &toxic_ref.url, "GET", &format!("/proxies/{}", toxic_ref.proxy), None).await;
     match response.map_err(|(_, message)| message)? {
         response if response.status == 404 => Ok(ToxicState::ProxyMissing),
         response if !response.is_success() => Err(response.error_message()),
+        response if toxic_ref.toxic.as_ref().is_some_and(|toxic| is_modified(&response.json, toxic)) => {
+            Ok(ToxicState::Modified)
+        }
         response if is_active(&response.json, toxic_ref.toxic.as_ref()) => Ok(ToxicState::Active),
         _ => Ok(ToxicState::Inactive),
     }
@@ -96,7 +113,7 @@ async fn read_state(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Result<Toxi
 pub(super) async fn inject(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> EntryObservation {
     let retry = |message: String| EntryObservation::Retrying { message };
     match read_state(ctx, toxic_ref).await {
-        Ok(ToxicState::Active) => return injected(String::new()),
+        Ok(ToxicState::Active | ToxicState::Modified) => return injected(String::new()),
         Ok(ToxicState::ProxyMissing) => {
             let message = format!("proxy {} no longer exists", toxic_ref.proxy);
             return EntryObservation::NotInjected { reason: reason::NO_MATCHING_TARGET.into(), message };
@@ -117,7 +134,7 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
         Ok(response) if !response.is_success() => retry(response.error_message()),
         Err((_, message)) => retry(message),
         Ok(_) => match read_state(ctx, toxic_ref).await {
-            Ok(ToxicState::Active) => injected(String::new()),
+            Ok(ToxicState::Active | ToxicState::Modified) => injected(String::new()),
             Ok(_) => retry("Toxiproxy accepted the request, but the fault is not active".into()),
             Err(message) => retry(message),
         },
@@ -128,6 +145,10 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
 pub(super) async fn check(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Option<EntryObservation> {
     match read_state(ctx, toxic_ref).await.ok()? {
         ToxicState::Active => None,
+        ToxicState::Modified => {
+            let message = format!("another client has changed the toxic of proxy {}", toxic_ref.proxy);
+            Some(EntryObservation::Ended { by_client: true, message })
+        }
         ToxicState::Inactive | ToxicState::ProxyMissing => {
             let message = format!("proxy {} was reset by another client, or Toxiproxy was restarted", toxic_ref.proxy);
             Some(EntryObservation::Ended { by_client: true, message })
@@ -145,7 +166,7 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
         }
         Ok(ToxicState::Inactive) => return EntryObservation::Reverted { message: String::new() },
         Ok(ToxicState::ProxyMissing) => return proxy_missing(),
-        Ok(ToxicState::Active) => {}
+        Ok(ToxicState::Active | ToxicState::Modified) => {}
         Err(message) => return handle_unreachable(ctx, toxic_ref, message).await,
     }
     let proxy = format!("/proxies/{}", toxic_ref.proxy);
@@ -163,7 +184,9 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
     match read_state(ctx, toxic_ref).await {
         Ok(ToxicState::Inactive) => EntryObservation::Reverted { message: String::new() },
         Ok(ToxicState::ProxyMissing) => proxy_missing(),
-        Ok(ToxicState::Active) => retry("Toxiproxy accepted the request, but the fault is still active".into()),
+        Ok(ToxicState::Active | ToxicState::Modified) => {
+            retry("Toxiproxy accepted the request, but the fault is still active".into())
+        }
         Err(message) => handle_unreachable(ctx, toxic_ref, message).await,
     }
 }
@@ -206,6 +229,15 @@ mod tests {
             ("http://10.0.0.7:8474", None),
         ] {
             assert_eq!(service_namespace(url).as_deref(), namespace, "{url}");
+        }
+    }
+
+    #[test]
+    fn toxic_with_other_numbers_is_modified() {
+        let toxic = json!({"name": "a", "toxicity": 0.123_456_789, "attributes": {"latency": 100, "unknown": 1}});
+        for (toxicity, latency, expected) in [(0.123_456_79, 100, false), (0.0, 100, true), (0.123_456_79, 0, true)] {
+            let found = json!({"name": "a", "toxicity": toxicity, "attributes": {"latency": latency, "jitter": 0}});
+            assert_eq!(is_modified(&json!({"toxics": [found]}), &toxic), expected, "{toxicity} {latency}");
         }
     }
 

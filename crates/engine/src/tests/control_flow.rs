@@ -402,7 +402,17 @@ fn late_retry_of_tolerated_background_step_fails_without_delaying_phase() {
         let (phase, load) = (&section.phases[0], &section.phases[0].steps[0]);
         assert_eq!(phase.outcome, Some(Outcome::Succeeded), "{backoff}");
         assert_eq!((load.state, load.reason.as_str(), load.tolerated), (StepState::Failed, reason::UNFINISHED, true));
+        assert_eq!(load.previous_attempts.len(), 1);
     }
+}
+
+#[test]
+fn background_sleep_does_not_delay_phase() {
+    let nap = json!({"name": "nap", "background": true, "sleep": {"duration": "1h"}});
+    let mut world = World::new(spec_with_steps(json!([nap, {"name": "test", "sleep": {"duration": "5s"}}])));
+    world.settle();
+    world.step_observations.insert(live_attempts(&world.status()).remove(0).0, StepObservation::Unknown);
+    assert_eq!(world.advance_seconds(6).phase, RunPhase::Succeeded);
 }
 
 #[test]
