@@ -74,7 +74,7 @@ pub struct DriftReport {
 pub struct MetricReport {
     /// Name of the metric: `cycle`, `phases.NAME` or `steps.NAME.outputs.OUTPUT`.
     pub name: String,
-    /// Unit of the values: `s` for durations, otherwise empty.
+    /// Unit of the values: `s`, `ms`, `B` for bytes, or empty.
     pub unit: String,
     /// Number of values.
     pub count: usize,
@@ -120,7 +120,7 @@ pub enum ChangeVerdict {
 pub struct ComparisonReport {
     /// Name of the metric.
     pub name: String,
-    /// Unit of the values: `s` for durations, otherwise empty.
+    /// Unit of the values: `s`, `ms`, `B` for bytes, or empty.
     pub unit: String,
     /// Number of values in the baseline.
     pub count_before: usize,

@@ -152,8 +152,8 @@ fn has_changed(row: &ComparisonReport) -> bool {
 /// Returns the result of a comparison in one or two words.
 pub fn change(row: &ComparisonReport) -> &'static str {
     match (row.verdict, row.unit.as_str()) {
-        (ChangeVerdict::Higher, "s") => "slower",
-        (ChangeVerdict::Lower, "s") => "faster",
+        (ChangeVerdict::Higher, "s" | "ms") => "slower",
+        (ChangeVerdict::Lower, "s" | "ms") => "faster",
         (ChangeVerdict::Higher, _) => "higher",
         (ChangeVerdict::Lower, _) => "lower",
         (ChangeVerdict::Same, _) => "same",

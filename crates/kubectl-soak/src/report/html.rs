@@ -45,7 +45,7 @@ pub(super) fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRec
     let rows = timeline::select_cycles(run);
     let over_time = metric_plots(report, &all, &before);
     let samples = run.summary.as_ref().map_or(&[][..], |summary| &summary.monitors);
-    let durations: Vec<&Series> = all.iter().filter(|series| series.unit() == "s").collect();
+    let durations: Vec<&Series> = all.iter().filter(|series| !series.name.starts_with("steps.")).collect();
     let page = environment.get_template("report.html")?.render(context! {
         style => Value::from_safe_string(include_str!("report.css").to_owned()),
         report => Value::from(Serde(report)),
@@ -237,8 +237,8 @@ fn metric_row(metric: &MetricReport) -> Value {
 fn comparison_row(row: &ComparisonReport) -> Value {
     let value = |value: Option<f64>| value.map(|value| format::value(value, &row.unit));
     let class = match row.verdict {
-        ChangeVerdict::Higher if row.unit == "s" => "bad",
-        ChangeVerdict::Lower if row.unit == "s" => "good",
+        ChangeVerdict::Higher if ["s", "ms"].contains(&row.unit.as_str()) => "bad",
+        ChangeVerdict::Lower if ["s", "ms"].contains(&row.unit.as_str()) => "good",
         ChangeVerdict::Higher | ChangeVerdict::Lower => "moved",
         _ => "",
     };

@@ -41,9 +41,13 @@ impl Series {
     }
 }
 
-/// Returns the unit of a metric: `s` for durations, otherwise an empty string.
+/// Returns the unit of a metric, or an empty string. An output has the unit in which its name ends, as in checks.
 pub(super) fn unit(metric: &str) -> &'static str {
-    if metric == "cycle" || metric.starts_with("phases.") { "s" } else { "" }
+    match metric.split('.').next() {
+        Some("cycle" | "phases") => "s",
+        Some("steps") => soak_api::format::unit_of(metric),
+        _ => "",
+    }
 }
 
 /// Returns all metrics of a run: the durations of successful cycles and phases, then the numeric outputs of finished steps.
@@ -97,5 +101,14 @@ impl SeriesCollection {
         series.cycles.push(cycle.cycle);
         series.hours.push(hours);
         series.values.push(value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn output_has_unit_in_its_name() {
+        let names = ["phases.a", "steps.a.outputs.lagSeconds", "steps.a.outputs.rps", "checks.lag-seconds"];
+        assert_eq!(names.map(super::unit), ["s", "s", "", ""]);
     }
 }

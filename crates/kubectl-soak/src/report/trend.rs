@@ -16,7 +16,7 @@ const SUCCESS_RATE: &str = "successRate";
 pub struct TrendReport {
     /// Name of the metric, `checks.NAME` or `successRate`. For a metric, the value of a run is its median.
     pub name: String,
-    /// Unit of the values: `s` for durations, otherwise empty.
+    /// Unit of the values: `s`, `ms`, `B` for bytes, or empty.
     pub unit: String,
     /// Number of runs with this metric.
     pub runs: usize,
