@@ -7,7 +7,7 @@ use soak_analysis::{Samples, Series, Sketch};
 use soak_api::{
     criteria::Statistic,
     names::reason,
-    status::{ChecksState, Outcome, OutputValue, SectionStatus, StepState},
+    status::{ChecksState, Outcome, OutputValue, SectionStatus, StepState, StepStatus},
 };
 use soak_plan::{
     Observations,
@@ -105,6 +105,8 @@ fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> O
                     None if step.state == StepState::Succeeded && step.exit_code.is_some_and(|code| code != 0) => {
                         return None;
                     }
+                    // The slowest recoveries must not drop out of the samples.
+                    None if name == "timeToRecoverSeconds" => all.merge(&read_missing_recovery(step)?),
                     None => {}
                 }
             }
@@ -113,6 +115,19 @@ fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> O
         MetricSource::Monitor(_) | MetricSource::Usage { .. } => None,
     };
     Some(value.map(Sketch::of).unwrap_or_default())
+}
+
+/// Returns the time that an injection has waited in vain for the recovery. Returns `None` if its phase ended before the recovery.
+fn read_missing_recovery(step: &StepStatus) -> Option<Sketch> {
+    let injected_at = match step.outputs.get("injectedAt") {
+        Some(OutputValue::Text(text)) => text.parse::<DateTime<Utc>>().ok(),
+        _ => None,
+    };
+    match injected_at.zip(step.finished_at) {
+        Some((from, to)) if step.reason == reason::NOT_RECOVERED => Some(Sketch::of((to - from).as_seconds_f64())),
+        Some(_) if step.state == StepState::Succeeded && step.stop_requested_at.is_some() => None,
+        _ => Some(Sketch::default()),
+    }
 }
 
 /// Returns the values of an output: a number, a boolean, or a histogram such as `0.1:950,0.5:48,2:2`.

@@ -392,6 +392,40 @@ fn summary_of_monitor_has_samples_as_they_were_measured() {
 }
 
 #[test]
+fn missing_recovery_counts_for_check_of_recovery_time() {
+    let fields = json!({"metric": "steps.kill.outputs.timeToRecoverSeconds", "statistic": "Max", "max": "2s"});
+    for (background, reason, phase) in
+        [(false, reason::NOT_RECOVERED, RunPhase::Failed), (true, reason::ABORTED, RunPhase::Inconclusive)]
+    {
+        let template = json!({"target": {"name": "web"}, "podKill": {}});
+        let kill = json!({"name": "kill", "background": background, "continueOnFailure": true, "inject": {"template": template}});
+        let steps = json!([kill, {"name": "nap", "sleep": {"duration": "3s"}}]);
+        let mut world =
+            World::new(merge(spec_with_steps(steps), json!({"cycles": 2, "criteria": check(fields.clone())})));
+        for cycle in [1, 2] {
+            let key = loop {
+                let has_changed = world.reconcile();
+                match live_attempts(&world.status()).into_iter().find(|(key, _)| key.cycle == cycle) {
+                    Some((key, _)) => break key,
+                    None if has_changed => {}
+                    None => world.advance_time(),
+                }
+            };
+            if cycle == 1 {
+                world.finish_step(key, returning(json!({"timeToRecoverSeconds": 1})));
+                continue;
+            }
+            let outputs = returning(json!({"injectedAt": world.now.to_rfc3339()})).outputs;
+            let running = StepObservation::Running { since: Some(world.now), message: String::new() };
+            world.step_observations.insert(key.clone(), running);
+            world.advance_seconds(10);
+            world.finish_step(key, StepResult { outputs, ..StepResult::failed(reason, "") });
+        }
+        assert_eq!(world.run_for(HOUR).phase, phase, "{}", world.status().message);
+    }
+}
+
+#[test]
 fn lost_output_of_killed_step_prevents_success() {
     let world = World::new(spec(3, check(json!({"statistic": "Sum", "max": 0}))));
     let killed = StepResult { exit_code: Some(137), ..StepResult::succeeded() };
