@@ -336,11 +336,8 @@ fn check_timeout(
         && !may_have_finished(plan, phase, deadline, &section.key, context)
     {
         let limit = plan.timeout.map_or_else(String::new, |timeout| timeout.to_string());
-        return Some(Failure {
-            reason: reason::TIMEOUT.into(),
-            message: format!("phase {} did not finish within {limit}{}", phase.name, describe_running_step(phase)),
-            ..Failure::default()
-        });
+        let message = format!("phase {} did not finish within {limit}", phase.name);
+        return Some(timeout_failure(&message, Some(phase), context));
     }
     None
 }
@@ -390,15 +387,26 @@ fn attempt_key(plan: &PhasePlan, step: &StepStatus, section: &StepKey) -> StepKe
     StepKey { phase: plan.name.clone(), step: step.name.clone(), attempt: step.attempt, ..section.clone() }
 }
 
-/// Describes the first running or blocked step of a phase as the end of a message.
-pub(super) fn describe_running_step(phase: &PhaseStatus) -> String {
+/// Returns the failure of a phase or section that took too long, with the step that it waits for. If the cluster of that step is
+/// unreachable, the system under test is not the cause.
+pub(super) fn timeout_failure(message: &str, phase: Option<&PhaseStatus>, context: &Context<'_>) -> Failure {
     let is_unfinished =
         |status: &&StepStatus| status.state.is_live() || (status.blocked_at.is_some() && !status.state.is_final());
-    phase.steps.iter().find(is_unfinished).map_or_else(String::new, |status| {
-        let state = if status.blocked_at.is_some() { "waiting" } else { "running" };
-        let detail = if status.message.is_empty() { String::new() } else { format!(" ({})", status.message) };
-        format!("; step {} was still {state}{detail}", status.name)
-    })
+    // A phase doesn't wait for a background step that is ready.
+    let step = phase.iter().flat_map(|phase| &phase.steps).filter(is_unfinished).min_by_key(|step| step.ready);
+    let unreachable = step.and_then(|step| step::describe_lost_cluster(step, context));
+    let cause = step.map_or_else(String::new, |step| {
+        let state = if step.blocked_at.is_some() { "waiting" } else { "running" };
+        let detail = unreachable.as_ref().unwrap_or(&step.message);
+        let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
+        format!("; step {} was still {state}{detail}", step.name)
+    });
+    Failure {
+        reason: if unreachable.is_some() { reason::CLUSTER_UNREACHABLE } else { reason::TIMEOUT }.into(),
+        message: format!("{message}{cause}"),
+        transient: unreachable.is_some(),
+        ..Failure::default()
+    }
 }
 
 /// Returns the failure of a step with the name of the step in its message.

@@ -226,14 +226,9 @@ fn stop_reason(
         SectionKind::Cycle => ("the cycle", section.started_at),
         SectionKind::Cleanup => ("the cleanup", section.started_at),
     };
-    let running_step = section.phases.last().map(phase::describe_running_step).unwrap_or_default();
     let limit =
         soak_api::Duration::from_millis(u64::try_from((section.deadline - started_at).num_milliseconds()).unwrap_or(0));
-    Some(Failure {
-        reason: reason::TIMEOUT.into(),
-        message: format!("{name} did not finish within {limit}{running_step}"),
-        ..Failure::default()
-    })
+    Some(phase::timeout_failure(&format!("{name} did not finish within {limit}"), section.phases.last(), context))
 }
 
 /// Returns the time at which the first phase with `finally` started.

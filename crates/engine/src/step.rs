@@ -79,12 +79,7 @@ pub(super) fn start(
     {
         let problem = format!("cluster {} is unreachable: {}", cluster.unwrap_or_default(), unreachable.message);
         let has_no_credentials = [reason::SECRET_NOT_FOUND, reason::PERMISSION_DENIED].contains(&&*unreachable.reason);
-        let timeout = if context.is_deleting() && has_no_credentials {
-            DELETED_CREDENTIALS_TIMEOUT.min(plan.timeout.as_chrono())
-        } else {
-            plan.timeout.as_chrono()
-        };
-        return wait_for_cluster(plan, step, &problem, timeout, context);
+        return wait_for_cluster(input, step, &problem, context.is_deleting() && has_no_credentials, context);
     }
     // A later swap of the roles does not move a running step to another cluster.
     step.cluster = cluster;
@@ -135,23 +130,47 @@ pub(super) fn start(
     }
 }
 
-/// Keeps a step waiting while its cluster is unreachable. After `timeout`, it fails.
+/// Keeps a step waiting while its cluster is unreachable. After its timeout, the attempt fails. If the credentials were deleted with the
+/// run, the step fails sooner and is not retried.
 fn wait_for_cluster(
-    plan: &StepPlan,
+    input: &StepInput<'_>,
     step: &mut StepStatus,
     problem: &str,
-    timeout: TimeDelta,
+    were_credentials_deleted: bool,
     context: &mut Context<'_>,
 ) {
     let since = *step.blocked_at.get_or_insert(context.now);
     step.reason = reason::CLUSTER_UNREACHABLE.into();
     step.message = text::cut(problem, text::MESSAGE);
-    if context.has_reached(since + timeout) {
-        step.state = StepState::Failed;
-        step.transient = Some(true);
-        step.finished_at = Some(context.now);
-        classify(plan, step);
+    let timeout = input.plan.timeout.as_chrono();
+    let timeout = if were_credentials_deleted { timeout.min(DELETED_CREDENTIALS_TIMEOUT) } else { timeout };
+    if !context.has_reached(since + timeout) {
+        return;
     }
+    step.attempt += 1;
+    (step.started_at, step.finished_at, step.transient) = (Some(since), Some(context.now), Some(true));
+    (step.running_at, step.class, step.pod, step.node, step.exit_code) = (None, None, None, None, None);
+    step.outputs.clear();
+    if were_credentials_deleted {
+        count_failure(input.plan, step, context);
+        step.state = StepState::Failed;
+    } else {
+        retry_or_fail(input, step, context);
+    }
+}
+
+/// Returns why the operator can't reach the cluster on which a step runs or waits. The last status of the step can then be outdated.
+pub(super) fn describe_lost_cluster(step: &StepStatus, context: &Context<'_>) -> Option<String> {
+    if step.state == StepState::Waiting {
+        return (step.reason == reason::CLUSTER_UNREACHABLE).then(|| step.message.clone());
+    }
+    let name = step.cluster.as_deref()?;
+    let cluster = context.observations.clusters.get(name)?;
+    if !cluster.reachable {
+        return Some(format!("cluster {name} is unreachable: {}", cluster.message));
+    }
+    let has_changed = !context.observations.refers_to_cluster(name, &step.cluster_id);
+    has_changed.then(|| format!("the name {name} now refers to another cluster"))
 }
 
 /// Updates a live step from its observation.
@@ -374,11 +393,9 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
     if !context.has_reached(from + limit.as_chrono() + tolerance) {
         return;
     }
-    let cluster = step.cluster.as_deref().unwrap_or_default();
-    let unreachable = context.observations.unreachable_cluster(cluster);
-    let detail = match unreachable {
-        // The last status can be outdated.
-        Some(unreachable) => format!("; cluster {cluster} is unreachable: {}", unreachable.message),
+    let unreachable = describe_lost_cluster(step, context);
+    let detail = match &unreachable {
+        Some(problem) => format!("; {problem}"),
         None if step.message.is_empty() => String::new(),
         None => format!("; last status: {}", step.message),
     };

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::{
     properties::{apply, event, run_undisturbed},
-    world::{Pod, parse, pod_name},
+    world::{Pod, merge, parse, pod_name},
     *,
 };
 use soak_plan::{ClusterObservation, object_key};
@@ -168,6 +168,41 @@ fn timeout_on_unreachable_cluster_does_not_blame_tested_system() {
     let reason = world.status().recent_cycles[0].reason.clone();
     assert!(reason.starts_with(reason::CLUSTER_UNREACHABLE), "{reason}");
     assert!(reason.contains("had not finished after 45s; cluster hub-b is unreachable: no answer"), "{reason}");
+}
+
+/// Returns a world with one step on the cluster `hub-b`. `phase` and `step` have further fields.
+fn world_with_remote_pod(phase: Value, step: Value) -> World {
+    let step = merge(json!({"name": "say", "pod": {"image": "x", "cluster": "hub-b"}}), step);
+    let clusters = json!([{"name": "hub-b", "kubeconfigSecretRef": {"name": "hub-b"}}]);
+    World::new(json!({"clusters": clusters, "phases": [merge(json!({"name": "work", "steps": [step]}), phase)]}))
+}
+
+#[test]
+fn step_that_waits_for_its_cluster_is_retried() {
+    let mut world = world_with_remote_pod(json!({}), json!({"timeout": "5s", "retry": {"limit": 5, "backoff": "1s"}}));
+    world.clusters.insert("hub-b".into(), unreachable());
+    world.advance_seconds(14);
+    let attempts: Vec<_> = world.step("say").previous_attempts.iter().map(|it| it.attempt).collect();
+    assert_eq!(attempts, [1, 2]);
+    world.clusters.insert("hub-b".into(), reachable());
+    assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded);
+}
+
+#[test]
+fn timeout_on_lost_cluster_is_infrastructure_error() {
+    let timeout = || json!({"timeout": "10s"});
+    for (phase, step, before, after) in [
+        (timeout(), json!({}), unreachable(), unreachable()),
+        (timeout(), json!({}), reachable(), unreachable()),
+        (json!({}), timeout(), reachable_as("one"), reachable_as("other")),
+    ] {
+        let mut world = world_with_remote_pod(phase, step).behavior("say", &[Behavior::Runs]);
+        world.clusters.insert("hub-b".into(), before);
+        world.advance_seconds(5);
+        world.clusters.insert("hub-b".into(), after);
+        assert_eq!(world.run_for(HOUR).reason, reason::INFRASTRUCTURE_ERROR);
+        world.check_failure(reason::CLUSTER_UNREACHABLE);
+    }
 }
 
 #[test]
