@@ -101,7 +101,6 @@ pub(super) fn advance(
     section: &SectionContext<'_>,
     context: &mut Context<'_>,
 ) {
-    phase.was_suspended |= section.suspended && phase.steps.iter().any(|step| step.state == StepState::Waiting);
     let before = section.evaluates_expressions.then(|| phase.steps.clone());
     for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps) {
         step::observe(&section.step_input(plan, step_plan, phase.failure.as_ref()), status, context);
@@ -157,9 +156,10 @@ pub(super) fn advance(
         for index in group.steps.clone() {
             let (step_plan, status) = (&plan.steps[index], &mut phase.steps[index]);
             let was_final = status.state.is_final();
-            let starts = status.state == StepState::Waiting
-                && !section.suspended
-                && is_due(step_plan, status, phase.started_at, section, context);
+            let could_start =
+                status.state == StepState::Waiting && is_due(step_plan, status, phase.started_at, section, context);
+            let starts = could_start && !section.suspended;
+            phase.was_suspended |= could_start && !starts && status.retry_at.is_none_or(|at| context.has_reached(at));
             if starts && !context.may_evaluate(count_conditions(step_plan, status, context.now)) {
                 return;
             }

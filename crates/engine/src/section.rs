@@ -1,6 +1,6 @@
 //! Execution of a section (the setup, a cycle or the cleanup), from its first phase until its record is stored.
 
-use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
+use chrono::{SubsecRound, TimeDelta};
 
 use super::{
     Context, backoff, faults, hold, monitor, objects,
@@ -99,7 +99,7 @@ fn advance_phases(
         step: String::new(),
         attempt: 0,
     };
-    let cause = stop_reason(plans, section, &key, status, context);
+    let cause = stop_reason(plan, section, &key, status, context);
     let Some(phase_plan) = current_phase(plans, section) else {
         // The spec was changed, and no longer has the phase, so the result of its steps is unknown.
         section.failure = cause.or_else(|| {
@@ -163,7 +163,7 @@ fn advance_phases(
         if let Some(retry) = allowed_retry.filter(|_| is_retried) {
             // The status keeps the failed attempt until then, so that an interruption records it.
             let is_due = context.has_reached(finished_at + backoff(retry.backoff.as_chrono(), current.attempt));
-            current.was_suspended |= status.suspended_at.is_some();
+            current.was_suspended |= is_due && status.suspended_at.is_some();
             if is_due && status.suspended_at.is_none() {
                 phase::start_retry(phase_plan, current, context.now);
             }
@@ -194,12 +194,13 @@ fn advance_phases(
 
 /// Returns the failure for which the section must stop.
 fn stop_reason(
-    plans: &[PhasePlan],
+    plan: &Plan,
     section: &SectionStatus,
     key: &StepKey,
     status: &SoakRunStatus,
     context: &mut Context<'_>,
 ) -> Option<Failure> {
+    let plans = plan.section(section.section);
     let in_finally = current_phase(plans, section).is_some_and(|phase| phase.finally);
     if section.section != SectionKind::Cleanup
         && !in_finally
@@ -220,21 +221,14 @@ fn stop_reason(
     if current.is_some_and(|(plan, phase)| phase::may_have_finished(plan, phase, section.deadline, key, context)) {
         return None;
     }
-    let (name, started_at) = match section.section {
-        SectionKind::Setup => ("the setup", section.started_at),
-        SectionKind::Cycle if in_finally => ("the finally phases", finally_started_at(plans, section)),
-        SectionKind::Cycle => ("the cycle", section.started_at),
-        SectionKind::Cleanup => ("the cleanup", section.started_at),
+    let name = match section.section {
+        SectionKind::Setup => "the setup",
+        SectionKind::Cycle if in_finally => "the finally phases",
+        SectionKind::Cycle => "the cycle",
+        SectionKind::Cleanup => "the cleanup",
     };
-    let limit =
-        soak_api::Duration::from_millis(u64::try_from((section.deadline - started_at).num_milliseconds()).unwrap_or(0));
-    Some(phase::timeout_failure(&format!("{name} did not finish within {limit}"), section.phases.last(), context))
-}
-
-/// Returns the time at which the first phase with `finally` started.
-fn finally_started_at(plans: &[PhasePlan], section: &SectionStatus) -> DateTime<Utc> {
-    let is_finally = |phase: &&PhaseStatus| plans.iter().any(|plan| plan.finally && plan.name == phase.name);
-    section.phases.iter().find(is_finally).map_or(section.started_at, |phase| phase.first_started_at)
+    let message = format!("{name} did not finish within {}", timeout(plan, section));
+    Some(phase::timeout_failure(&message, section.phases.last(), context))
 }
 
 /// Finishes a section. `section.failure` contains the first failure of its phases.

@@ -1065,7 +1065,7 @@ spec:
                                 x-kubernetes-int-or-string: true
                               wait:
                                 default: true
-                                description: Whether to wait until all replicas are ready. Defaults to `true`.
+                                description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                                 type: boolean
                             required:
                             - objectRef
@@ -1427,7 +1427,7 @@ spec:
                           x-kubernetes-int-or-string: true
                         wait:
                           default: true
-                          description: Whether to wait until all replicas are ready. Defaults to `true`.
+                          description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                           type: boolean
                       required:
                       - objectRef
@@ -3398,7 +3398,7 @@ spec:
                                       x-kubernetes-int-or-string: true
                                     wait:
                                       default: true
-                                      description: Whether to wait until all replicas are ready. Defaults to `true`.
+                                      description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                                       type: boolean
                                   required:
                                   - objectRef
@@ -3760,7 +3760,7 @@ spec:
                                 x-kubernetes-int-or-string: true
                               wait:
                                 default: true
-                                description: Whether to wait until all replicas are ready. Defaults to `true`.
+                                description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                                 type: boolean
                             required:
                             - objectRef
@@ -5009,7 +5009,7 @@ spec:
                                 x-kubernetes-int-or-string: true
                               wait:
                                 default: true
-                                description: Whether to wait until all replicas are ready. Defaults to `true`.
+                                description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                                 type: boolean
                             required:
                             - objectRef
@@ -5371,7 +5371,7 @@ spec:
                           x-kubernetes-int-or-string: true
                         wait:
                           default: true
-                          description: Whether to wait until all replicas are ready. Defaults to `true`.
+                          description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                           type: boolean
                       required:
                       - objectRef

@@ -19,7 +19,7 @@ pub struct ScaleStep {
     /// Number of replicas, or an expression such as `${params.replicas}`.
     #[schemars(schema_with = "schema::int_or_string")]
     pub replicas: Value,
-    /// Whether to wait until all replicas are ready. Defaults to `true`.
+    /// Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
     #[serde(default = "default_true")]
     pub wait: bool,
 }

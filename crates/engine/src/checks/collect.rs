@@ -14,6 +14,9 @@ use soak_plan::{
     plan::{CheckPlan, MetricSource},
 };
 
+/// Output of an injection that is missing if the system has not recovered.
+pub(super) const TIME_TO_RECOVER: &str = "timeToRecoverSeconds";
+
 /// Samples of a check.
 #[derive(Default)]
 pub(super) struct CheckSamples {
@@ -106,7 +109,7 @@ fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> O
                         return None;
                     }
                     // The slowest recoveries must not drop out of the samples.
-                    None if name == "timeToRecoverSeconds" => all.merge(&read_missing_recovery(step)?),
+                    None if name == TIME_TO_RECOVER => all.merge(&read_missing_recovery(step)?),
                     None => {}
                 }
             }

@@ -1,6 +1,9 @@
 //! Computes the statistic of a check, compares it with the thresholds, and explains the result.
 
-use super::{collect::CheckSamples, counts_restarts};
+use super::{
+    collect::{CheckSamples, TIME_TO_RECOVER},
+    counts_restarts,
+};
 use crate::{Context, monitor, verdict::DEFAULT_CONFIDENCE};
 use soak_analysis::{Measurement, Range, Verdict, growth};
 use soak_api::{
@@ -176,9 +179,11 @@ impl Evaluation<'_> {
     fn describe_gaps(&self) -> Option<String> {
         let Some((monitor, (start, end))) = self.monitor.zip(self.state.period) else {
             let unusable = Some(self.samples.problems.count()).filter(|count| *count > 0)?;
-            return Some(format!(
-                "; in {unusable} of the cycles, the output was lost, or was not a finite number or a histogram"
-            ));
+            let cause = match &self.check.metric.source {
+                MetricSource::Output { name, .. } if name == TIME_TO_RECOVER => "the phase ended before the recovery",
+                _ => "the output was lost, or was not a finite number or a histogram",
+            };
+            return Some(format!("; in {unusable} of the cycles, {cause}"));
         };
         if matches!(self.check.metric.source, MetricSource::Usage { .. })
             && monitor::samples(monitor, self.status, &self.context.observations.monitors).1.pods().len() >= MAX_PODS

@@ -426,6 +426,21 @@ fn missing_recovery_counts_for_check_of_recovery_time() {
 }
 
 #[test]
+fn duration_counts_unless_suspension_delays_step() {
+    for (suspended_seconds, phase) in [(1, RunPhase::Failed), (9, RunPhase::Inconclusive)] {
+        let nap = |name| json!({"name": name, "sleep": {"duration": "6s"}});
+        let criteria = check(json!({"metric": "cycle", "statistic": "Max", "max": "3s"}));
+        let spec = merge(spec_with_steps(json!([nap("a"), nap("b")])), json!({"cycles": 1, "criteria": criteria}));
+        let mut world = World::new(spec);
+        world.advance_seconds(1);
+        world.edit(json!({"suspend": true}));
+        world.advance_seconds(suspended_seconds);
+        world.edit(json!({"suspend": false}));
+        assert_eq!(world.run_for(HOUR).phase, phase, "{}", world.status().message);
+    }
+}
+
+#[test]
 fn lost_output_of_killed_step_prevents_success() {
     let world = World::new(spec(3, check(json!({"statistic": "Sum", "max": 0}))));
     let killed = StepResult { exit_code: Some(137), ..StepResult::succeeded() };
