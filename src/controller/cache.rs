@@ -82,6 +82,18 @@ struct Inner {
     resolved_spec: Option<(u32, Arc<SoakRunSpec>, CacheMemory)>,
 }
 
+impl Inner {
+    /// Removes the observations of other run attempts.
+    fn start_attempt(&mut self, attempt: u32) {
+        let (running_tasks, redactor) = (std::mem::take(&mut self.running_tasks), self.redactor.take());
+        // The spec was resolved before the attempt started.
+        let resolved_spec = self.resolved_spec.take().filter(|(of, ..)| *of == attempt);
+        // The first attempt can be validated before the first write.
+        let validation = self.validation.take().filter(|(of, _)| of.attempt == attempt);
+        *self = Self { attempt, validation, redactor, running_tasks, resolved_spec, ..Self::default() };
+    }
+}
+
 /// Cache of one run.
 #[derive(Default)]
 pub struct RunCache {
@@ -151,12 +163,7 @@ impl RunCache {
         let mut inner = self.inner.lock();
         let attempt = run.status.as_ref().map_or(0, |status| status.attempt);
         if attempt != inner.attempt {
-            let (running_tasks, redactor) = (std::mem::take(&mut inner.running_tasks), inner.redactor.take());
-            // The spec was resolved before the attempt started.
-            let resolved_spec = inner.resolved_spec.take().filter(|(of, ..)| *of == attempt);
-            // The first attempt can be validated before the first write.
-            let validation = inner.validation.take().filter(|(of, _)| of.attempt == attempt);
-            *inner = Inner { attempt, validation, redactor, running_tasks, resolved_spec, ..Inner::default() };
+            inner.start_attempt(attempt);
         }
         let pending = run.status.iter().flat_map(|status| &status.notifications.pending);
         inner.settled_notifications.retain(|id| pending.clone().any(|notification| notification.id == *id));
@@ -304,7 +311,8 @@ impl RunCache {
         step.unknown_since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
-    /// Removes observations of finished steps, deleted objects and uploaded records.
+    /// Removes observations of finished steps, deleted objects and uploaded records. If another replica has started a new run attempt,
+    /// also removes those of the previous attempt.
     ///
     /// After a restart of the operator, this also sets the run attempt, so that the first write doesn't look like a new
     /// attempt.
@@ -318,6 +326,8 @@ impl RunCache {
         let mut inner = self.inner.lock();
         if inner.attempt == 0 {
             inner.attempt = attempt;
+        } else if inner.attempt < attempt {
+            inner.start_attempt(attempt);
         }
         inner.steps.retain(|key, _| active_steps.contains(key));
         inner.deleted_objects.retain(|name| tracked_objects.contains(name));
@@ -356,9 +366,10 @@ impl RunCache {
             && inner.validation_started_at.is_some_and(|at| at.elapsed() < within)
     }
 
-    /// Stores the result of a task.
-    pub fn record_result(&self, task: &Task, result: TaskResult) {
+    /// Stores the result of a task that started in the run attempt `attempt`, unless a later attempt has started.
+    pub fn record_result(&self, attempt: u32, task: &Task, result: TaskResult) {
         let mut inner = self.inner.lock();
+        let result = if attempt < inner.attempt { TaskResult::Done } else { result };
         inner.running_tasks.remove(task);
         inner.running_tasks.shrink_to_fit();
         let longest = if matches!(result, TaskResult::Pending(_)) { MAX_CHECK_INTERVAL } else { BACKOFF.longest };
@@ -463,6 +474,7 @@ mod tests {
         assert!(cache.try_start(&Task::Validate));
         assert!(cache.is_validating(Duration::from_hours(1)) && !cache.is_validating(Duration::ZERO));
         cache.record_result(
+            1,
             &Task::Validate,
             TaskResult::Reported(TaskOutput::Validation(basis(1, "a"), Validation::Accepted)),
         );
@@ -482,6 +494,7 @@ mod tests {
         let refused = Validation::NotYet { reason: "ServerUnavailable".into(), message: "no answer".into() };
         for (answer, kept) in [(refused, false), (Validation::Accepted, true)] {
             cache.record_result(
+                1,
                 &Task::Validate,
                 TaskResult::Reported(TaskOutput::Validation(basis.clone(), answer.clone())),
             );
@@ -496,10 +509,10 @@ mod tests {
         let cache = RunCache::default();
         assert!(cache.try_start(&Task::Summary));
         assert!(!cache.try_start(&Task::Summary));
-        cache.record_result(&Task::Summary, TaskResult::Retry);
+        cache.record_result(1, &Task::Summary, TaskResult::Retry);
         assert!(!cache.try_start(&Task::Summary), "the task is in backoff");
         assert!(cache.next_retry(Instant::now()).is_some());
-        cache.record_result(&Task::Summary, TaskResult::Done);
+        cache.record_result(1, &Task::Summary, TaskResult::Done);
         assert!(cache.try_start(&Task::Summary));
     }
 
@@ -518,7 +531,7 @@ mod tests {
         let released =
             || cache.observations(&ValidationKey { attempt: 1, digest: String::new() }).deleted_objects.len();
         assert!(cache.try_start(&release));
-        cache.record_result(&release, TaskResult::Reported(TaskOutput::ObjectDeleted("v1 ConfigMap n/own".into())));
+        cache.record_result(1, &release, TaskResult::Reported(TaskOutput::ObjectDeleted("v1 ConfigMap n/own".into())));
         assert_eq!(released(), 1);
         assert!(cache.try_start(&release), "a later phase has created the object again");
         assert_eq!(released(), 0);
@@ -531,7 +544,7 @@ mod tests {
         let key = StepKey { run_attempt: 1, section: SectionKind::Cycle, cycle: 1, phase, step, attempt: 1 };
         cache.retain(1, std::slice::from_ref(&key), &[], &[]);
         let absent = TaskOutput::Step(Box::new((key.clone(), StepObservation::Absent, None)));
-        cache.record_result(&Task::ConfirmAbsent(key.clone()), TaskResult::Reported(absent));
+        cache.record_result(1, &Task::ConfirmAbsent(key.clone()), TaskResult::Reported(absent));
         let mut written = (*run("7")).clone();
         written.status = Some(SoakRunStatus { attempt: 1, ..SoakRunStatus::default() });
         cache.record_write(Arc::new(written.clone()));
@@ -557,6 +570,21 @@ mod tests {
         assert_eq!(cache.update_unknown_duration(&key, false), Duration::ZERO);
     }
 
+    /// The operator would count a cycle of the new attempt without storing its record.
+    #[test]
+    fn results_of_earlier_run_attempt_are_dropped_without_write() {
+        let cache = RunCache::default();
+        let stored = || TaskResult::Reported(TaskOutput::Summary(RecordObservation::Stored { digest: "a".into() }));
+        let summary = || cache.observations(&ValidationKey { attempt: 2, digest: String::new() }).summary;
+        cache.retain(1, &[], &[], &[]);
+        cache.record_result(1, &Task::Summary, stored());
+        assert_ne!(summary(), RecordObservation::Missing);
+        cache.retain(2, &[], &[], &[]);
+        assert_eq!(summary(), RecordObservation::Missing);
+        cache.record_result(1, &Task::Summary, stored());
+        assert_eq!(summary(), RecordObservation::Missing, "the task has finished late");
+    }
+
     #[test]
     fn attempt_that_failed_to_start_is_absent_and_backs_off() {
         let cache = RunCache::default();
@@ -565,6 +593,7 @@ mod tests {
         let begin = Task::Start(key.clone());
         assert!(cache.try_start(&begin));
         cache.record_result(
+            1,
             &begin,
             TaskResult::Failed(TaskOutput::Step(Box::new((key.clone(), StepObservation::Absent, None)))),
         );
@@ -582,7 +611,7 @@ mod tests {
     #[test]
     fn long_messages_are_not_cached() {
         let (cache, output) = (RunCache::default(), TaskOutput::ObjectNotDeleted("a".into(), "f".repeat(1 << 20)));
-        cache.record_result(&Task::DeleteObject("a".into()), TaskResult::Pending(output));
+        cache.record_result(1, &Task::DeleteObject("a".into()), TaskResult::Pending(output));
         assert!(cache.inner.lock().deletion_problems["a"].len() <= 4_096);
     }
 }

@@ -31,7 +31,6 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
     let uid = run.metadata.uid.as_deref().unwrap_or_default();
     let status = run.status.clone().unwrap_or_default();
     let digest = plan.as_ref().map_or_else(|_| String::new(), |plan| plan.digest.clone());
-    let cached = cache.observations(&ValidationKey { attempt: soak_engine::run_attempt(run), digest });
     let active_steps = live_steps(&status);
     if is_completed(run, &status) {
         cache.connections.disconnect();
@@ -52,6 +51,7 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
     }
     let tracked_objects: Vec<String> = status.tracked_objects.iter().map(soak_plan::object_key).collect();
     cache.retain(status.attempt, &active_steps, &tracked_objects, &status.records.pending_upload);
+    let cached = cache.observations(&ValidationKey { attempt: soak_engine::run_attempt(run), digest });
     // The monitors must receive new credentials before the steps are observed.
     let monitors = monitors::observe(ctx, plan, run, &status, (cache, &clusters));
     let steps = match plan {

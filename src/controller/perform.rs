@@ -111,7 +111,7 @@ pub async fn perform(
                 // The task would keep the cache of a deleted run, including its monitors.
                 () = ctx.caches.wait_until_removed(run.metadata.uid.as_deref().unwrap_or_default(), &cache) => return,
             };
-            cache.record_result(&task, outcome);
+            cache.record_result(run.status.as_ref().map_or(0, |status| status.attempt), &task, outcome);
             if finish.send(()).is_err() {
                 ctx.wakeups.add(ObjectRef::from_obj(&*run));
             }

@@ -265,8 +265,7 @@ impl RunReconciler<'_> {
             }
             let mut has_changed = false;
             if let Some(present) = finalizer {
-                self.change_finalizer(present).await?;
-                if self.run.metadata.deletion_timestamp.is_some() && !present {
+                if !self.change_finalizer(present).await? {
                     return Ok(forget_run(self.ctx, &self.run));
                 }
                 has_changed = true;
@@ -359,17 +358,16 @@ impl RunReconciler<'_> {
         Ok(())
     }
 
-    async fn change_finalizer(&mut self, present: bool) -> Result<(), ReconcileError> {
+    /// Adds or removes the finalizer. Returns whether the operator still has to handle the run.
+    async fn change_finalizer(&mut self, present: bool) -> Result<bool, ReconcileError> {
         let sent_at = Instant::now();
         match write::set_finalizer(&self.ctx.client, &*self.run, present).await {
             Ok(metadata) => self.record_write(metadata, sent_at),
             // A deleted object has no finalizer left to remove.
-            Err(kube::Error::Api(status)) if status.code == 404 && !present => {
-                Arc::make_mut(&mut self.run).metadata.finalizers = None;
-            }
+            Err(kube::Error::Api(status)) if status.code == 404 && !present => return Ok(false),
             Err(error) => return Err(api_error(error)),
         }
-        Ok(())
+        Ok(present || self.run.metadata.deletion_timestamp.is_none())
     }
 
     /// Stores the new metadata. The rest of the run is up to date, because any other change would have caused a
