@@ -146,7 +146,7 @@ pub(super) fn advance(
             }
         }
     }
-    // If the failure of such a step were not tolerated, the phase would have failed.
+    // These steps or their phase have `continueOnFailure`. Any other late retry has already failed the phase.
     for index in find_late_retries(plan, &phase.steps) {
         step::cancel_retry(&section.step_input(plan, &plan.steps[index], None), &mut phase.steps[index], context);
     }
@@ -387,24 +387,30 @@ fn attempt_key(plan: &PhasePlan, step: &StepStatus, section: &StepKey) -> StepKe
     StepKey { phase: plan.name.clone(), step: step.name.clone(), attempt: step.attempt, ..section.clone() }
 }
 
-/// Returns the failure of a phase or section that took too long, with the step that it waits for. If the cluster of that step is
-/// unreachable, the system under test is not the cause.
+/// Returns the failure of a phase or section that timed out. The message names an unfinished step. If only unreachable clusters hold up
+/// the phase, the system under test is not the cause.
 pub(super) fn timeout_failure(message: &str, phase: Option<&PhaseStatus>, context: &Context<'_>) -> Failure {
-    let is_unfinished =
-        |status: &&StepStatus| status.state.is_live() || (status.blocked_at.is_some() && !status.state.is_final());
+    let is_waiting = |step: &StepStatus| step.blocked_at.is_some() || step.retry_at.is_some();
+    let is_unfinished = |step: &&StepStatus| step.state.is_live() || is_waiting(step) && !step.state.is_final();
     // A phase doesn't wait for a background step that is ready.
-    let step = phase.iter().flat_map(|phase| &phase.steps).filter(is_unfinished).min_by_key(|step| step.ready);
-    let unreachable = step.and_then(|step| step::describe_lost_cluster(step, context));
-    let cause = step.map_or_else(String::new, |step| {
-        let state = if step.blocked_at.is_some() { "waiting" } else { "running" };
-        let detail = unreachable.as_ref().unwrap_or(&step.message);
+    let is_ready = |step: &StepStatus| step.ready && step.state.is_live();
+    let outage = |step: &StepStatus| step::describe_unreachable_cluster(step, context).filter(|_| !is_ready(step));
+    let steps = phase.iter().flat_map(|phase| &phase.steps).filter(is_unfinished);
+    let (cause, is_outage) = if let Some(step) = steps.min_by_key(|step| (is_ready(step), outage(step).is_some())) {
+        let (state, outage) = (if is_waiting(step) { "waiting" } else { "running" }, outage(step));
+        let detail = outage.as_ref().unwrap_or(&step.message);
         let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
-        format!("; step {} was still {state}{detail}", step.name)
-    });
+        (format!("; step {} was still {state}{detail}", step.name), outage.is_some())
+    } else {
+        // The phase can be waiting for its retry.
+        let failure = phase.and_then(|phase| phase.failure.as_ref());
+        let outage = failure.filter(|failure| failure.reason == reason::CLUSTER_UNREACHABLE);
+        (outage.map_or_else(String::new, |failure| format!("; {}", failure.message)), outage.is_some())
+    };
     Failure {
-        reason: if unreachable.is_some() { reason::CLUSTER_UNREACHABLE } else { reason::TIMEOUT }.into(),
-        message: format!("{message}{cause}"),
-        transient: unreachable.is_some(),
+        reason: if is_outage { reason::CLUSTER_UNREACHABLE } else { reason::TIMEOUT }.into(),
+        message: soak_api::text::cut(&format!("{message}{cause}"), soak_api::text::MESSAGE),
+        transient: is_outage,
         ..Failure::default()
     }
 }

@@ -130,7 +130,7 @@ pub(super) fn start(
     }
 }
 
-/// Keeps a step waiting while its cluster is unreachable. After its timeout, the attempt fails. If the credentials were deleted with the
+/// Keeps a step waiting while its cluster is unreachable. The attempt fails after the timeout of the step. If the credentials were deleted with the
 /// run, the step fails sooner and is not retried.
 fn wait_for_cluster(
     input: &StepInput<'_>,
@@ -160,7 +160,7 @@ fn wait_for_cluster(
 }
 
 /// Returns why the operator can't reach the cluster on which a step runs or waits. The last status of the step can then be outdated.
-pub(super) fn describe_lost_cluster(step: &StepStatus, context: &Context<'_>) -> Option<String> {
+pub(super) fn describe_unreachable_cluster(step: &StepStatus, context: &Context<'_>) -> Option<String> {
     if step.state == StepState::Waiting {
         return (step.reason == reason::CLUSTER_UNREACHABLE).then(|| step.message.clone());
     }
@@ -325,7 +325,7 @@ pub(super) fn stop(input: &StepInput<'_>, step: &mut StepStatus, context: &mut C
 
 /// Fails a background step whose retry was not ready before the other steps of its phase finished.
 pub(super) fn cancel_retry(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Context<'_>) {
-    let message = "the other steps of the phase finished before the retry of this background step was ready";
+    let message = "the other steps of the phase finished before this background step was ready again";
     if step.state == StepState::Active {
         set_message(step, reason::UNFINISHED, message);
         step.transient = Some(false);
@@ -393,7 +393,7 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
     if !context.has_reached(from + limit.as_chrono() + tolerance) {
         return;
     }
-    let unreachable = describe_lost_cluster(step, context);
+    let unreachable = describe_unreachable_cluster(step, context);
     let detail = match &unreachable {
         Some(problem) => format!("; {problem}"),
         None if step.message.is_empty() => String::new(),
@@ -624,7 +624,7 @@ pub(super) fn will_be_retried(plan: &StepPlan, step: &StepStatus, section: &Scop
 
 /// Returns the delay before the next attempt, or `None` if `retry` doesn't allow one.
 fn retry_delay(plan: &StepPlan, failed_attempts: u32, failure: &Failure, scope: &Scope) -> Option<TimeDelta> {
-    // An unfinished step has outlived its phase.
+    // The reason `Unfinished` means that the phase has ended, so no retry can start.
     let retry = plan.retry.as_ref().filter(|_| failure.reason != reason::UNFINISHED)?;
     let is_allowed = failed_attempts <= retry.limit && is_condition_met(retry.when.as_ref(), failure, scope);
     is_allowed.then(|| backoff(retry.backoff.as_chrono(), failed_attempts))

@@ -170,7 +170,7 @@ fn timeout_on_unreachable_cluster_does_not_blame_tested_system() {
     assert!(reason.contains("had not finished after 45s; cluster hub-b is unreachable: no answer"), "{reason}");
 }
 
-/// Returns a world with one step on the cluster `hub-b`. `phase` and `step` have further fields.
+/// Returns a world with one step on the cluster `hub-b`. `phase` and `step` contain additional fields for the phase and the step.
 fn world_with_remote_pod(phase: Value, step: Value) -> World {
     let step = merge(json!({"name": "say", "pod": {"image": "x", "cluster": "hub-b"}}), step);
     let clusters = json!([{"name": "hub-b", "kubeconfigSecretRef": {"name": "hub-b"}}]);
@@ -189,11 +189,12 @@ fn step_that_waits_for_its_cluster_is_retried() {
 }
 
 #[test]
-fn timeout_on_lost_cluster_is_infrastructure_error() {
+fn timeout_on_unreachable_or_replaced_cluster_is_infrastructure_error() {
     let timeout = || json!({"timeout": "10s"});
     for (phase, step, before, after) in [
         (timeout(), json!({}), unreachable(), unreachable()),
         (timeout(), json!({}), reachable(), unreachable()),
+        (timeout(), json!({"timeout": "2s", "retry": {"limit": 1, "backoff": "1m"}}), unreachable(), unreachable()),
         (json!({}), timeout(), reachable_as("one"), reachable_as("other")),
     ] {
         let mut world = world_with_remote_pod(phase, step).behavior("say", &[Behavior::Runs]);
@@ -203,6 +204,26 @@ fn timeout_on_lost_cluster_is_infrastructure_error() {
         assert_eq!(world.run_for(HOUR).reason, reason::INFRASTRUCTURE_ERROR);
         world.check_failure(reason::CLUSTER_UNREACHABLE);
     }
+}
+
+#[test]
+fn timeout_during_backoff_has_class_of_step_that_waits() {
+    let load = json!({"name": "load", "background": true, "pod": {"image": "x", "cluster": "hub-b"}});
+    let say = json!({"name": "say", "retry": {"limit": 1, "backoff": "1m"}, "pod": {"image": "x"}});
+    let phase = json!({"timeout": "30s", "steps": [load, say]});
+    let mut world =
+        world_with_remote_pod(phase, json!({})).behavior("load", &[Behavior::Runs]).behavior("say", &[FAILS]);
+    world.advance_seconds(20);
+    world.clusters.insert("hub-b".into(), unreachable());
+    world.run_for(HOUR);
+    world.check_failure("Timeout: work: phase work did not finish within 30s; step say was still waiting");
+
+    let phase = json!({"retry": {"limit": 1, "backoff": "1m"}});
+    let mut world = world_with_remote_pod(phase, json!({"timeout": "2s"}));
+    world.edit(json!({"cycleTimeout": "30s"}));
+    world.clusters.insert("hub-b".into(), unreachable());
+    world.run_for(HOUR);
+    world.check_failure(reason::CLUSTER_UNREACHABLE);
 }
 
 #[test]
