@@ -146,7 +146,7 @@ async fn assert_run_survives(namespace: &Namespace, upgrade: impl Future<Output 
     );
 }
 
-/// Checks that an upgrade can't abandon an active fault, or start a second operator next to one without a lease.
+/// Checks that an upgrade can't abandon an active fault, or start a second operator while the first one runs without a lease.
 async fn assert_harmful_upgrades_are_rejected(upgrade: &[&str]) {
     for change in ["--set=watchNamespace=default", "--set=leaderElection.enabled=true"] {
         let output = try_helm(&[upgrade, &[change]].concat()).await;

@@ -52,8 +52,8 @@ fn nap(name: &str, duration: &str) -> Value {
 
 /// Returns all runs. `http` is the URL of a server that responds with JSON and status code 200.
 ///
-/// A step must not change a field that an `apply` step has set. If two operators run, both can send the request of that step, and the
-/// slower one would undo the change.
+/// A step must not change a field that an `apply` step has set. If two operators run, both can send the request of the `apply` step, and
+/// the slower request would overwrite the later change.
 #[must_use]
 pub fn runs(http: &str) -> Vec<Run> {
     let run = |name, expected, spec| Run { name, expected, spec };

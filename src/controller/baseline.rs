@@ -137,7 +137,7 @@ impl Loader<'_> {
         self.add_summary(&reference, Some(&digest.unwrap_or_default())).await
     }
 
-    /// Adds a summary from the store of this run. `digest` is from the status of the earlier run, or from its index.
+    /// Adds a summary from the store of this run. `digest` comes from the status or the index of the earlier run.
     async fn add_summary(&mut self, run: &RunRef, digest: Option<&str>) -> Result<(), Problem> {
         let unusable = |problem: &str| Problem::Unusable(format!("the summary of run {} {problem}", run.name));
         let objects = records::object_store(self.task_ctx).await?;

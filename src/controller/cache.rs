@@ -570,9 +570,9 @@ mod tests {
         assert_eq!(cache.update_unknown_duration(&key, false), Duration::ZERO);
     }
 
-    /// The operator would count a cycle of the new attempt without storing its record.
+    /// With a stale result, the operator would count a cycle of the new run attempt without storing its record.
     #[test]
-    fn results_of_earlier_run_attempt_are_dropped_without_write() {
+    fn rerun_by_other_replica_drops_results_of_earlier_attempt() {
         let cache = RunCache::default();
         let stored = || TaskResult::Reported(TaskOutput::Summary(RecordObservation::Stored { digest: "a".into() }));
         let summary = || cache.observations(&ValidationKey { attempt: 2, digest: String::new() }).summary;

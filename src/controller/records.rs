@@ -236,7 +236,7 @@ async fn forward_record(
     }
 }
 
-/// Reports the logs and artifacts of a record that were never uploaded, for example because the operator restarted before that.
+/// Reports the logs and artifacts of a record that were never uploaded, for example because the operator restarted before the upload.
 async fn report_lost_files(
     task_ctx: &TaskContext,
     objects: &ObjectStoreClient,

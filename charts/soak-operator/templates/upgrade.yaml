@@ -1,8 +1,8 @@
 {{- /*
-Rejects an upgrade that would harm active runs and injections. If watchNamespace changes, the new operator may not revert their faults. If
-that value changes or leader election is turned on, the old and the new operator don't share a lease, so both would execute steps.
+Rejects an upgrade that would harm active runs and injections. If watchNamespace changes, the new operator might not revert their faults. If
+watchNamespace changes or leader election is turned on, the old and the new operator don't share a lease, so both would execute steps.
 
-`helm template` has no cluster, so that lookup returns nothing.
+`helm template` skips this check, because `lookup` returns nothing without a cluster.
 */}}
 {{- with lookup "apps/v1" "Deployment" .Release.Namespace (include "soak-operator.fullname" .) }}
 {{- $before := dict }}

@@ -331,7 +331,7 @@ pub mod reason {
         pub const INJECTION_FAILED: &str = "InjectionFailed";
         /// No object responds to the probe that selects targets.
         pub const PROBE_FAILED: &str = "ProbeFailed";
-        /// The phase ended before the condition of a background step was true, or before its retry was ready.
+        /// The phase ended before the condition of a background step was true, or before the step was ready again after a retry.
         pub const UNFINISHED: &str = "Unfinished";
         /// A step did not stop within five minutes.
         pub const STOP_TIMEOUT: &str = "StopTimeout";
@@ -382,7 +382,7 @@ pub mod event {
         pub const ALERT_FIRING: &str = reason::ALERT_FIRING;
         /// An alert of a run no longer fires.
         pub const ALERT_RESOLVED: &str = "AlertResolved";
-        /// Logs or artifacts that a record names could not be uploaded to the object store.
+        /// The operator could not upload logs or artifacts of a record to the object store.
         pub const FILES_LOST: &str = "FilesLost";
         /// A notification about a run could not be sent. The message has the reason.
         pub const NOTIFICATION_FAILED: &str = "NotificationFailed";

@@ -62,7 +62,7 @@ pub(super) fn is_paused(plan: &Plan, status: &SoakRunStatus) -> bool {
         .is_some_and(|max| !status.records.pending_upload.is_empty() && status.records.pending_upload.len() >= max)
 }
 
-/// Returns type, status, reason and message of the condition `RecordsStored`. `None` if the run has no object store, or is not
+/// Returns type, status, reason and message of the condition `RecordsStored`. Returns `None` if the run has no object store or is not
 /// validated yet.
 pub(super) fn condition(
     plan: &Plan,

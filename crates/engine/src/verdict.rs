@@ -177,7 +177,7 @@ pub(super) fn evaluate_early(plan: &Plan, status: &SoakRunStatus) -> Option<(&'s
 /// Returns whether the outcomes of the completed cycles determine the verdict.
 fn is_settled_by_cycles(plan: &Plan, status: &SoakRunStatus) -> bool {
     let (reason, _) = evaluate_criteria(plan, status);
-    // Each further cycle can fail a check, meet a coverage condition, or reduce the share of the run in which a monitor failed.
+    // Each further cycle can fail a check, meet a coverage condition, or reduce the share of the run during which a monitor was failing.
     let is_open = !plan.criteria.checks.is_empty()
         || monitor::longest_gap(plan, status).is_some_and(|gap| gap.is_long)
         || status.check_results().iter().any(|it| it.status.outcome != Outcome::Succeeded);

@@ -370,7 +370,7 @@ async fn try_revert(
             return Ok(EntryObservation::TargetDeleted { message });
         }
         let message = format!(
-            "reverting this fault requires node helpers in namespace {}; set nodeHelper in the chart values",
+            "reverting this fault requires node helpers in namespace {}; restore the chart values under nodeHelper",
             task.pod.namespace
         );
         return Ok(EntryObservation::Retrying { message });

@@ -42,7 +42,7 @@ pub struct RecoveryWatch {
 }
 
 impl RecoveryWatch {
-    /// Forgets that the system was healthy, but not that it was unhealthy.
+    /// Clears the time since which the system is healthy. Keeps the observation that the system was unhealthy.
     pub const fn forget_health(&mut self) {
         self.healthy_since = None;
     }

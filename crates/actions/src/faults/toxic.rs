@@ -85,7 +85,7 @@ fn is_active(proxy: &Value, toxic: Option<&Value>) -> bool {
     }
 }
 
-/// Returns whether the toxic of a proxy has other numbers than `toxic`. The server ignores unknown attributes, and rounds the toxicity.
+/// Returns whether the toxic of a proxy differs from `toxic` in a numeric value. The server ignores unknown attributes, and rounds the toxicity.
 fn is_modified(proxy: &Value, toxic: &Value) -> bool {
     let differs =
         |one: &Value, other: &Value| one.as_f64().zip(other.as_f64()).is_some_and(|(a, b)| (a - b).abs() > 1e-6);
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn toxic_with_other_numbers_is_modified() {
+    fn toxic_with_changed_values_counts_as_modified() {
         let toxic = json!({"name": "a", "toxicity": 0.123_456_789, "attributes": {"latency": 100, "unknown": 1}});
         for (toxicity, latency, expected) in [(0.123_456_79, 100, false), (0.0, 100, true), (0.123_456_79, 0, true)] {
             let found = json!({"name": "a", "toxicity": toxicity, "attributes": {"latency": latency, "jitter": 0}});

@@ -14,7 +14,7 @@ use soak_plan::{
     plan::{CheckPlan, MetricSource},
 };
 
-/// Output of an injection that is missing if the system has not recovered.
+/// Name of the output with the recovery time. The output is missing if the system has not recovered.
 pub(super) const TIME_TO_RECOVER: &str = "timeToRecoverSeconds";
 
 /// Samples of a check.
@@ -120,7 +120,7 @@ fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> O
     Some(value.map(Sketch::of).unwrap_or_default())
 }
 
-/// Returns the time that an injection has waited in vain for the recovery. Returns `None` if its phase ended before the recovery.
+/// Returns how long an injection waited for a recovery that did not happen. Returns `None` if the phase of the step ended first.
 fn read_missing_recovery(step: &StepStatus) -> Option<Sketch> {
     let injected_at = match step.outputs.get("injectedAt") {
         Some(OutputValue::Text(text)) => text.parse::<DateTime<Utc>>().ok(),

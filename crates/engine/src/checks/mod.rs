@@ -84,7 +84,7 @@ fn store_failing_sample(
         let Some(value) = failing_sample(&new) else { continue };
         let mut stored = CheckSamples::load(check, state);
         if failing_sample(&stored).is_none() {
-            // The resources of pods have no sketch, and a sketch would take precedence over their series.
+            // Pod usage is stored only as a series. A new sketch would take precedence over that series.
             if new.values.sketch.is_empty() {
                 stored.values.series.record(context.now.timestamp_millis(), value);
             } else {
@@ -95,7 +95,7 @@ fn store_failing_sample(
     }
 }
 
-/// Returns whether a check counts the restarts of each pod since its first sample.
+/// Returns whether a check counts the restarts of each pod since the first sample of that pod.
 fn counts_restarts(check: &CheckPlan) -> bool {
     check.statistic == Statistic::Max
         && matches!(&check.metric.source, MetricSource::Usage { resource, .. } if resource == RESTARTS)

@@ -375,7 +375,7 @@ impl InjectionMachine<'_> {
             && !self.has_reached(deadline + timeout.as_chrono())
         {
             self.check_effect();
-            // If the effect is late, the system can exceed the timeout of its recovery before that.
+            // `recovery.timeout` can expire before a late effect appears.
             let recovery = self.plan.ok().and_then(|plan| plan.recovery.as_ref());
             if recovery.is_some_and(|recovery| self.has_reached(deadline + recovery.timeout.as_chrono())) {
                 self.effects.push(InjectionEffect::CheckRecovery);

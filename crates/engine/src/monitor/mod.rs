@@ -408,7 +408,7 @@ pub(super) fn archive_section(plan: &Plan, until: DateTime<Utc>, status: &mut So
     });
 }
 
-/// Stores the first and the latest number of restarts of each pod. Otherwise, a new operator would not know the restarts in this section.
+/// Stores the first and the latest number of restarts of each pod. Otherwise, a restart of the operator would lose them.
 pub(super) fn store_restarts(monitor: &MonitorPlan, status: &mut SoakRunStatus, context: &Context<'_>) {
     let (Some(alerts), Some(observation)) = (&mut status.alerts, context.observations.monitors.get(&monitor.name))
     else {

@@ -358,7 +358,7 @@ fn usage_that_fails_check_survives_restart_of_operator() {
 }
 
 #[test]
-fn early_stop_waits_until_monitor_has_seen_enough_of_run() {
+fn early_stop_waits_while_monitor_gap_is_too_long() {
     let alerts = json!([{"name": "High", "when": "value > 5.0", "policy": "FailRun"}]);
     let monitor = json!({"name": "m", "interval": "1s", "promql": {"url": "http://p", "query": "q"}, "alerts": alerts});
     let criteria = json!({"minSuccessRate": "0.1", "earlyStop": "WhenSettled"});
@@ -376,7 +376,7 @@ fn early_stop_waits_until_monitor_has_seen_enough_of_run() {
 }
 
 #[test]
-fn summary_of_monitor_has_samples_as_they_were_measured() {
+fn monitor_summary_has_no_float_conversion_error() {
     let steps = json!([
         {"name": "nap", "sleep": {"duration": "5s"}},
         {"name": "check", "assert": {"conditions": [{"expression": "monitors.m.maximum == 0.1"}]}},
@@ -392,7 +392,7 @@ fn summary_of_monitor_has_samples_as_they_were_measured() {
 }
 
 #[test]
-fn missing_recovery_counts_for_check_of_recovery_time() {
+fn missing_recovery_prevents_success_of_recovery_time_check() {
     let fields = json!({"metric": "steps.kill.outputs.timeToRecoverSeconds", "statistic": "Max", "max": "2s"});
     for (background, reason, phase) in
         [(false, reason::NOT_RECOVERED, RunPhase::Failed), (true, reason::ABORTED, RunPhase::Inconclusive)]

@@ -452,7 +452,7 @@ async fn read_baseline(cluster: &Cluster, run: &str, options: Baseline) -> Resul
 
 fn no_records_error(cluster: &Cluster, name: &str, attempt: u32, status: &SoakRunStatus) -> CliError {
     let cause = if attempt != status.attempt {
-        format!(" of attempt {attempt} in the location that spec.results sets now")
+        format!(" of attempt {attempt} in the current location of spec.results")
     } else if status.records.summary.is_some() {
         ", because they were deleted, for example by the retention of the object store".to_owned()
     } else if status.phase.is_final() {

@@ -41,7 +41,7 @@ impl Series {
     }
 }
 
-/// Returns the unit of a metric, or an empty string. An output has the unit in which its name ends, as in checks.
+/// Returns the unit of a metric, or an empty string. The suffix of an output's name determines the unit, as in checks.
 pub(super) fn unit(metric: &str) -> &'static str {
     match metric.split('.').next() {
         Some("cycle" | "phases") => "s",
@@ -107,7 +107,7 @@ impl SeriesCollection {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn output_has_unit_in_its_name() {
+    fn suffix_of_output_name_determines_unit() {
         let names = ["phases.a", "steps.a.outputs.lagSeconds", "steps.a.outputs.rps", "checks.lag-seconds"];
         assert_eq!(names.map(super::unit), ["s", "s", "", ""]);
     }

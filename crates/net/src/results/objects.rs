@@ -194,7 +194,7 @@ impl ObjectStoreClient {
         }
     }
 
-    /// Returns the logs that a record names but that don't exist, and its directories of artifacts that lack files.
+    /// Returns the paths of a record's missing logs and incomplete artifact directories.
     pub async fn missing_files(&self, record: &CycleRecord) -> Result<Vec<String>, StoreError> {
         let mut missing = Vec::new();
         for step in record.phases.iter().flat_map(|phase| &phase.steps) {

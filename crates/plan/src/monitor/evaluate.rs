@@ -70,7 +70,7 @@ pub struct SubjectEvaluation {
 pub struct MonitorError(pub String);
 
 /// Evaluates the rules of a monitor. `scope` contains `run` and `params`. A condition on a missing field, object or response is not met.
-/// If the verdict depends on the condition, this is also an error, because a name can be misspelled.
+/// If the verdict depends on the condition, the evaluation also fails, because the cause can be a misspelled name.
 ///
 /// # Errors
 ///
@@ -502,7 +502,7 @@ mod tests {
     }
 
     #[test]
-    fn refused_request_fails_monitor_whose_verdict_needs_its_duration() {
+    fn refused_request_fails_evaluation_if_verdict_depends_on_sample() {
         let error = |when: &str| {
             let alerts = json!([{"name": "A", "when": when, "policy": "FailRun"}]);
             let monitor = json!({"name": "m", "http": {"url": "http://shop"}, "alerts": alerts});

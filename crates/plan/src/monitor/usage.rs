@@ -60,7 +60,7 @@ impl PodSeries {
         self.add(&other.pods, |series, new| series.merge_range(new, from, until));
     }
 
-    /// Adds the lowest and the highest number of restarts of each pod in `other`, unless they are in the range of its series.
+    /// Adds the lowest and the highest number of restarts of each pod in `other`, but skips numbers within the range that is known for that pod.
     pub fn merge_restarts(&mut self, other: &Self) {
         for pod in &other.pods {
             let Some(series) = pod.series.get(RESTARTS) else { continue };
