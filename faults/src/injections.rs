@@ -127,8 +127,9 @@ pub fn run() -> Value {
         "cycles": 1,
         "phases": [{"name": "work", "steps": [
             {"name": "inject", "inject": {"template": patch_fault("step", "1s")}},
-            {"name": "nap", "sleep": {"duration": "500ms"}},
+            // Failures can delay the other injection. The phase must not end before its fault is active.
+            {"name": "faulty", "wait": {"objectRef": map("concurrent"), "successCondition": "object.data.mode == 'bad'"}},
         ]}],
-        "injections": [{"name": "concurrent", "phase": "work", "template": patch_fault("concurrent", "500ms")}],
+        "injections": [{"name": "concurrent", "phase": "work", "template": patch_fault("concurrent", "10m")}],
     })
 }
