@@ -19,7 +19,7 @@ use super::{
     verdict,
 };
 use soak_api::{
-    names::{self, event, reason},
+    names::{self, condition_type, event, reason},
     soakrun::SuspendedTimePolicy,
     status::{MutexStatus, RunPhase, SectionKind, SoakRunStatus, Termination},
     step::DeleteAfter,
@@ -143,8 +143,10 @@ fn prepare_attempt(digest: &str, status: &mut SoakRunStatus, context: &mut Conte
         }
         // The run still holds the mutex if the previous attempt was active until now.
         let mutex = status.mutex.take().map(|mutex| MutexStatus { name: mutex.name, ..MutexStatus::default() });
-        let (attempt, conditions) = (status.attempt, std::mem::take(&mut status.conditions));
-        *status = SoakRunStatus { attempt, conditions, mutex, ..SoakRunStatus::default() };
+        // The next attempt may have no monitors or no object store.
+        let mut conditions = std::mem::take(&mut status.conditions);
+        conditions.retain(|it| ![condition_type::ALERTING, condition_type::RECORDS_STORED].contains(&&*it.type_));
+        *status = SoakRunStatus { attempt: status.attempt, conditions, mutex, ..SoakRunStatus::default() };
     }
     if context.is_deleting() && (!has_finalizer || status.started_at.is_none()) {
         // The run has changed nothing in a cluster, so no cleanup is needed.

@@ -35,6 +35,16 @@ fn run_pauses_when_too_many_records_are_pending() {
     assert_eq!(events, ["StoreUnavailable", "RecordsStored"], "each event is emitted once");
 }
 
+#[test]
+fn rerun_without_object_store_has_no_condition_for_it() {
+    let mut world = world(1, 3);
+    world.run_for(HOUR);
+    assert_eq!(records_stored(&world), ConditionStatus::True);
+    world.edit(json!({"rerunToken": "2", "results": {"objectStore": null}}));
+    let status = world.run_for(HOUR);
+    assert_eq!((status.attempt, condition::find(&status.conditions, condition_type::RECORDS_STORED)), (2, None));
+}
+
 /// Executes the run until it waits for the object store.
 fn run_until_paused(world: &mut World) {
     for _ in 0..100 {
