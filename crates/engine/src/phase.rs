@@ -390,29 +390,41 @@ fn attempt_key(plan: &PhasePlan, step: &StepStatus, section: &StepKey) -> StepKe
 /// Returns the failure of a phase or section that timed out. The message names an unfinished step. If only unreachable clusters hold up
 /// the phase, the system under test is not the cause.
 pub(super) fn timeout_failure(message: &str, phase: Option<&PhaseStatus>, context: &Context<'_>) -> Failure {
-    let is_waiting = |step: &StepStatus| step.blocked_at.is_some() || step.retry_at.is_some();
-    let is_unfinished = |step: &&StepStatus| step.state.is_live() || is_waiting(step) && !step.state.is_final();
-    // A phase doesn't wait for a background step that is ready.
-    let is_ready = |step: &StepStatus| step.ready && step.state.is_live();
-    let outage = |step: &StepStatus| step::describe_unreachable_cluster(step, context).filter(|_| !is_ready(step));
-    let steps = phase.iter().flat_map(|phase| &phase.steps).filter(is_unfinished);
-    let (cause, is_outage) = if let Some(step) = steps.min_by_key(|step| (is_ready(step), outage(step).is_some())) {
-        let (state, outage) = (if is_waiting(step) { "waiting" } else { "running" }, outage(step));
-        let detail = outage.as_ref().unwrap_or(&step.message);
-        let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
-        (format!("; step {} was still {state}{detail}", step.name), outage.is_some())
-    } else {
-        // The phase can be waiting for its retry.
-        let failure = phase.and_then(|phase| phase.failure.as_ref());
-        let outage = failure.filter(|failure| failure.reason == reason::CLUSTER_UNREACHABLE);
-        (outage.map_or_else(String::new, |failure| format!("; {}", failure.message)), outage.is_some())
-    };
+    let blocker = phase.and_then(|phase| find_blocker(phase, context));
+    let (cause, is_outage) = blocker.map_or_else(Default::default, |it| (format!("; {}", it.message), it.is_outage));
     Failure {
         reason: if is_outage { reason::CLUSTER_UNREACHABLE } else { reason::TIMEOUT }.into(),
         message: soak_api::text::cut(&format!("{message}{cause}"), soak_api::text::MESSAGE),
         transient: is_outage,
         ..Failure::default()
     }
+}
+
+/// Reason why a phase has not finished.
+struct Blocker {
+    message: String,
+    /// Whether the phase waits only for unreachable clusters.
+    is_outage: bool,
+}
+
+fn find_blocker(phase: &PhaseStatus, context: &Context<'_>) -> Option<Blocker> {
+    let is_waiting = |step: &StepStatus| step.blocked_at.is_some() || step.retry_at.is_some();
+    let describe = |step: &StepStatus, outage: Option<String>| {
+        let state = if is_waiting(step) { "waiting" } else { "running" };
+        let detail = outage.as_ref().unwrap_or(&step.message);
+        let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
+        Blocker { message: format!("step {} was still {state}{detail}", step.name), is_outage: outage.is_some() }
+    };
+    let unfinished =
+        phase.steps.iter().filter(|step| step.state.is_live() || is_waiting(step) && !step.state.is_final());
+    // A phase doesn't wait for a background step that is ready.
+    let (ready, awaited): (Vec<_>, Vec<_>) = unfinished.partition(|step| step.ready && step.state.is_live());
+    let awaited = awaited.into_iter().map(|step| describe(step, step::describe_unreachable_cluster(step, context)));
+    awaited.min_by_key(|blocker| blocker.is_outage).or_else(|| Some(describe(ready.first()?, None))).or_else(|| {
+        // The phase waits for its retry.
+        let failure = phase.failure.as_ref().filter(|failure| failure.reason == reason::CLUSTER_UNREACHABLE)?;
+        Some(Blocker { message: failure.message.clone(), is_outage: true })
+    })
 }
 
 /// Returns the failure of a step with the name of the step in its message.

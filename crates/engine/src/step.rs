@@ -88,19 +88,14 @@ pub(super) fn start(
     if step.reason == reason::CLUSTER_UNREACHABLE {
         step.blocked_at = None;
     }
-    step.attempt += 1;
+    reset_for_next_attempt(step, context.now);
     let key = StepKey { attempt: step.attempt, ..key.clone() };
     step.state = StepState::Active;
-    (step.has_started, step.ready) = (false, false);
-    step.started_at = Some(context.now);
-    (step.running_at, step.stop_requested_at, step.finished_at, step.retry_at) = (None, None, None, None);
-    (step.transient, step.class, step.pod, step.node, step.exit_code) = (None, None, None, None, None);
     // A step whose object was rejected shows the cause until the API server accepts the object.
     if step.blocked_at.is_none() {
         step.reason.clear();
         step.message.clear();
     }
-    step.outputs.clear();
     let object_cluster = step.cluster.as_deref().filter(|_| !plan.action.runs_on_operator_cluster());
     match super::objects::tracked_object(plan, &key, object_cluster, scope, context) {
         // Another attempt can create an object with the same name.
@@ -130,6 +125,16 @@ pub(super) fn start(
     }
 }
 
+/// Counts a new attempt, and removes the results of the previous one.
+fn reset_for_next_attempt(step: &mut StepStatus, started_at: DateTime<Utc>) {
+    step.attempt += 1;
+    step.started_at = Some(started_at);
+    (step.has_started, step.ready) = (false, false);
+    (step.running_at, step.stop_requested_at, step.finished_at, step.retry_at) = (None, None, None, None);
+    (step.transient, step.class, step.pod, step.node, step.exit_code) = (None, None, None, None, None);
+    step.outputs.clear();
+}
+
 /// Keeps a step waiting while its cluster is unreachable. The attempt fails after the timeout of the step. If the credentials were deleted with the
 /// run, the step fails sooner and is not retried.
 fn wait_for_cluster(
@@ -147,10 +152,8 @@ fn wait_for_cluster(
     if !context.has_reached(since + timeout) {
         return;
     }
-    step.attempt += 1;
-    (step.started_at, step.finished_at, step.transient) = (Some(since), Some(context.now), Some(true));
-    (step.running_at, step.class, step.pod, step.node, step.exit_code) = (None, None, None, None, None);
-    step.outputs.clear();
+    reset_for_next_attempt(step, since);
+    (step.finished_at, step.transient) = (Some(context.now), Some(true));
     if were_credentials_deleted {
         count_failure(input.plan, step, context);
         step.state = StepState::Failed;

@@ -109,7 +109,7 @@ fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue
         ("targets", text(&status.target_summary)),
         ("injectedAt", time(status.injected_at)),
         ("activeSeconds", active.map(OutputValue::Number)),
-        ("timeToRecoverSeconds", status.time_to_recover_seconds.map(OutputValue::Number)),
+        (InjectStep::TIME_TO_RECOVER, status.time_to_recover_seconds.map(OutputValue::Number)),
     ]
     .into_iter()
     .filter_map(|(name, value)| Some((name.to_owned(), value?)))

@@ -22,6 +22,9 @@ pub struct InjectStep {
 }
 
 impl InjectStep {
+    /// Name of the output with the recovery time. The output is missing if the system has not recovered.
+    pub const TIME_TO_RECOVER: &str = "timeToRecoverSeconds";
+
     /// Returns the manifest of the injection without its name.
     pub fn manifest(&self) -> Value {
         json!({"apiVersion": format!("{GROUP}/{VERSION}"), "kind": "FailureInjection", "spec": self.template})

@@ -8,14 +8,12 @@ use soak_api::{
     criteria::Statistic,
     names::reason,
     status::{ChecksState, Outcome, OutputValue, SectionStatus, StepState, StepStatus},
+    step::InjectStep,
 };
 use soak_plan::{
     Observations,
     plan::{CheckPlan, MetricSource},
 };
-
-/// Name of the output with the recovery time. The output is missing if the system has not recovered.
-pub(super) const TIME_TO_RECOVER: &str = "timeToRecoverSeconds";
 
 /// Samples of a check.
 #[derive(Default)]
@@ -109,7 +107,7 @@ fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> O
                         return None;
                     }
                     // The slowest recoveries must not drop out of the samples.
-                    None if name == TIME_TO_RECOVER => all.merge(&read_missing_recovery(step)?),
+                    None if name == InjectStep::TIME_TO_RECOVER => all.merge(&read_missing_recovery(step)?),
                     None => {}
                 }
             }

@@ -1,15 +1,13 @@
 //! Computes the statistic of a check, compares it with the thresholds, and explains the result.
 
-use super::{
-    collect::{CheckSamples, TIME_TO_RECOVER},
-    counts_restarts,
-};
+use super::{collect::CheckSamples, counts_restarts};
 use crate::{Context, monitor, verdict::DEFAULT_CONFIDENCE};
 use soak_analysis::{Measurement, Range, Verdict, growth};
 use soak_api::{
     criteria::Statistic,
     format,
     status::{CheckResult, CheckStatus, ChecksState, Evidence, Outcome, SoakRunStatus},
+    step::InjectStep,
 };
 use soak_plan::{
     Plan,
@@ -180,7 +178,9 @@ impl Evaluation<'_> {
         let Some((monitor, (start, end))) = self.monitor.zip(self.state.period) else {
             let unusable = Some(self.samples.problems.count()).filter(|count| *count > 0)?;
             let cause = match &self.check.metric.source {
-                MetricSource::Output { name, .. } if name == TIME_TO_RECOVER => "the phase ended before the recovery",
+                MetricSource::Output { name, .. } if name == InjectStep::TIME_TO_RECOVER => {
+                    "the phase ended before the recovery"
+                }
                 _ => "the output was lost, or was not a finite number or a histogram",
             };
             return Some(format!("; in {unusable} of the cycles, {cause}"));

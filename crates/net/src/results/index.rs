@@ -45,7 +45,8 @@ impl ObjectStoreClient {
         self.write_file(run, INDEX_FILE, text).await
     }
 
-    /// Returns the digests of the records of an attempt by file name. The map is empty if the index is missing, invalid or too large.
+    /// Returns the digests of the records of an attempt by file name. The map is empty if the index is missing or invalid, or can never be
+    /// read.
     pub(super) async fn indexed_digests(&self, run: &RunRef) -> Result<BTreeMap<String, String>, StoreError> {
         let content = match self.read_file(run, INDEX_FILE).await {
             Err(StoreError::Permanent(_)) => None,
