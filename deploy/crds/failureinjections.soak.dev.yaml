@@ -165,10 +165,10 @@ spec:
                       nullable: true
                       properties:
                         drain:
-                          description: Whether to evict the pods of the nodes, as `kubectl drain` does. Disruption budgets apply. Pods of DaemonSets and static pods are not evicted.
+                          description: Whether to evict the pods of the nodes, as `kubectl drain` does. Disruption budgets apply. Pods of DaemonSets, static pods, and pods in namespaces that don't allow injections are not evicted.
                           type: boolean
                         podSelector:
-                          description: Label selector for the pods to evict. Defaults to all pods.
+                          description: Label selector for the pods to evict. Requires `drain`. Defaults to all pods.
                           properties:
                             matchExpressions:
                               description: Requirements that the labels of the objects must meet.
@@ -767,10 +767,10 @@ spec:
                 nullable: true
                 properties:
                   drain:
-                    description: Whether to evict the pods of the nodes, as `kubectl drain` does. Disruption budgets apply. Pods of DaemonSets and static pods are not evicted.
+                    description: Whether to evict the pods of the nodes, as `kubectl drain` does. Disruption budgets apply. Pods of DaemonSets, static pods, and pods in namespaces that don't allow injections are not evicted.
                     type: boolean
                   podSelector:
-                    description: Label selector for the pods to evict. Defaults to all pods.
+                    description: Label selector for the pods to evict. Requires `drain`. Defaults to all pods.
                     properties:
                       matchExpressions:
                         description: Requirements that the labels of the objects must meet.

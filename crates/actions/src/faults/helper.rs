@@ -12,7 +12,7 @@ use serde_json::json;
 use super::{
     FaultContext, InjectionError, InjectionLimits, TOO_SLOW,
     helper_pod::{self, HelperExit, HelperPodSpec, HelperPodState, evaluate_pod},
-    injected, injection_failure, object_client, object_ref, resource,
+    injection_failure, object_client, object_ref, resource, reverted_if_injected,
 };
 use soak_api::{
     failureinjection::{HelperTask, JournalEntry, ObjectRef, RevertAction},
@@ -32,8 +32,6 @@ use soak_plan::injection::EntryObservation;
 
 /// Time after the creation of a helper pod in which the helper can inject the fault.
 const START_TIMEOUT: TimeDelta = TimeDelta::seconds(45);
-/// How long a helper must report that its effect is missing before the fault counts as ended.
-const UNREADY_TIMEOUT: TimeDelta = TimeDelta::seconds(3);
 const HELPERS_DISABLED: &str = "node helpers are disabled; the administrator can enable them with nodeHelper.enabled in the Helm chart, \
      or with --helper-image, --node-helper-namespace and --node-helper-service-account";
 
@@ -242,7 +240,7 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry, task: &
     };
     match find_helper_pod(ctx, &target).await {
         Ok(None) => {}
-        Ok(Some(pod)) => return injection_state(&evaluate_pod(&pod), task.one_shot),
+        Ok(Some(pod)) => return injection_state(&pod, clock::now()),
         Err(observation) => return observation,
     }
     if ctx.is_stale() {
@@ -292,16 +290,15 @@ async fn check_container(
 }
 
 /// Returns what the state of a helper pod means for the injection.
-fn injection_state(state: &HelperPodState, one_shot: bool) -> EntryObservation {
+fn injection_state(pod: &Pod, now: DateTime<Utc>) -> EntryObservation {
     let not_injected =
         |reason: &str, message: &str| EntryObservation::NotInjected { reason: reason.into(), message: message.into() };
-    match state {
-        HelperPodState::Active => injected(String::new()),
-        HelperPodState::Pending { message } => EntryObservation::Retrying { message: message.clone() },
-        HelperPodState::Exited(HelperExit::Succeeded) if one_shot => injected(String::new()),
-        HelperPodState::Exited(HelperExit::Succeeded) => {
-            EntryObservation::Failed { reason: reason::TIMEOUT.into(), message: "the helper has already exited".into() }
+    match &evaluate_pod(pod) {
+        // A short fault can end before the first probe.
+        HelperPodState::Active | HelperPodState::Exited(HelperExit::Succeeded | HelperExit::Interrupted) => {
+            EntryObservation::Injected { at: helper_pod::injected_at(pod, now), message: String::new() }
         }
+        HelperPodState::Pending { message } => EntryObservation::Retrying { message: message.clone() },
         HelperPodState::Exited(HelperExit::TargetMissing) => {
             not_injected(reason::NO_MATCHING_TARGET, "the container no longer has processes")
         }
@@ -312,31 +309,28 @@ fn injection_state(state: &HelperPodState, one_shot: bool) -> EntryObservation {
     }
 }
 
-/// Returns `Some(true)` if another client stopped the helper, and `Some(false)` if its container no longer exists. Returns `None` while the
-/// fault exists, and also after the helper has reverted it: the helper measures the duration from the effect, so it exits shortly before
-/// the deadline.
-fn ended_early(pod: Option<&Pod>, now: DateTime<Utc>) -> Option<bool> {
-    let Some(pod) = pod else { return Some(true) };
-    match evaluate_pod(pod) {
-        HelperPodState::Active | HelperPodState::Exited(HelperExit::Succeeded) => None,
-        // A single failed probe is not enough.
-        HelperPodState::Pending { .. } => helper_pod::is_unready_since(pod, now - UNREADY_TIMEOUT).then_some(false),
-        HelperPodState::Exited(HelperExit::TargetMissing) => Some(false),
-        HelperPodState::Exited(_) => Some(true),
+/// Returns whether another client has ended the fault of a helper, and how it ended. Returns `None` while the fault exists, and also after
+/// its duration: the helper measures the duration itself, so it can exit shortly before the deadline.
+fn find_early_end(pod: Option<&Pod>, helper: &str, target: &str) -> Option<(bool, String)> {
+    let exit = match pod.map(evaluate_pod) {
+        None => return Some((true, format!("{helper} was deleted"))),
+        Some(HelperPodState::Active | HelperPodState::Pending { .. }) => return None,
+        Some(HelperPodState::Exited(exit)) => exit,
+    };
+    match exit {
+        HelperExit::Succeeded => None,
+        HelperExit::Interrupted => Some((true, format!("another client removed the fault or stopped {helper}"))),
+        HelperExit::TargetMissing => Some((false, format!("the container in {target} was restarted"))),
+        HelperExit::NotStarted(_) | HelperExit::Unknown(_) => Some((true, format!("{helper} has terminated"))),
     }
 }
 
-/// Returns how the fault ended, or `None` while the helper reports its effect.
+/// Returns how the fault ended, or `None` while the helper keeps it active.
 pub(super) async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry, task: &HelperTask) -> Option<EntryObservation> {
     let settings = ctx.settings.node_helper.as_ref().filter(|it| it.namespace == task.pod.namespace)?;
     let target = helper_client(ctx, settings, &task.pod.name).await.ok()?;
     let pod = find_helper_pod(ctx, &target).await.ok()?;
-    let by_client = ended_early(pod.as_ref(), clock::now())?;
-    let message = if by_client {
-        format!("{} has terminated", target.display_name())
-    } else {
-        format!("the container in {} was restarted", entry.target.title())
-    };
+    let (by_client, message) = find_early_end(pod.as_ref(), &target.display_name(), &entry.target.title())?;
     Some(match describe_missing_target(ctx, entry).await {
         Some(message) => EntryObservation::Ended { by_client: false, message },
         None => EntryObservation::Ended { by_client, message },
@@ -389,12 +383,12 @@ async fn try_revert(
             return Ok(EntryObservation::Retrying { message: "an earlier request may still create the helper".into() });
         }
         None | Some((_, HelperPodState::Exited(HelperExit::Unknown(_)))) if task.one_shot => {
-            EntryObservation::Reverted { message: String::new() }
+            reverted_if_injected(entry, "")
         }
         None | Some((_, HelperPodState::Exited(HelperExit::Unknown(_)))) => {
             revert_with_second_helper(ctx, entry, task, settings, &second).await?
         }
-        Some((_, HelperPodState::Exited(HelperExit::Succeeded))) => {
+        Some((_, HelperPodState::Exited(HelperExit::Succeeded | HelperExit::Interrupted))) => {
             EntryObservation::Reverted { message: String::new() }
         }
         Some((_, HelperPodState::Exited(HelperExit::TargetMissing))) => {
@@ -481,9 +475,9 @@ async fn revert_with_second_helper(
         return retry("the helper was lost; starting another one to revert the fault".into());
     };
     match evaluate_pod(&pod) {
-        HelperPodState::Exited(HelperExit::Succeeded) => Ok(EntryObservation::Reverted {
-            message: "reverted by a second helper, because the first one was lost".into(),
-        }),
+        HelperPodState::Exited(HelperExit::Succeeded | HelperExit::Interrupted) => {
+            Ok(reverted_if_injected(entry, "reverted by a second helper, because the first one was lost"))
+        }
         HelperPodState::Exited(HelperExit::TargetMissing) => {
             Ok(EntryObservation::TargetDeleted { message: "the processes no longer exist".into() })
         }
@@ -500,17 +494,35 @@ async fn revert_with_second_helper(
 mod tests {
     use super::*;
 
+    /// Creation time of the helper pods in these tests.
+    const CREATED: &str = "2027-01-15T08:00:00Z";
+
+    fn exited(code: i32, started_at: &str) -> Pod {
+        let state = json!({"terminated": {"exitCode": code, "startedAt": started_at}});
+        let container =
+            json!({"name": "helper", "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": state});
+        let pod = json!({"metadata": {"creationTimestamp": CREATED}, "status": {"containerStatuses": [container]}});
+        serde_json::from_value(pod).unwrap()
+    }
+
     #[test]
-    fn helper_that_finished_was_not_stopped_by_client() {
-        let now = DateTime::from_timestamp(1_800_000_000, 0).unwrap();
-        let exited = |code: i32| -> Pod {
-            let state = json!({"terminated": {"exitCode": code}});
-            let container = json!({"name": "helper", "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": state});
-            serde_json::from_value(json!({"metadata": {}, "status": {"containerStatuses": [container]}})).unwrap()
-        };
-        assert_eq!(ended_early(Some(&exited(0)), now), None, "the duration has passed");
-        assert_eq!(ended_early(Some(&exited(3)), now), Some(false), "the container was restarted");
-        assert_eq!(ended_early(Some(&exited(137)), now), Some(true));
-        assert_eq!(ended_early(None, now), Some(true));
+    fn exit_code_shows_whether_client_ended_fault() {
+        let by_client = |pod: Option<&Pod>| find_early_end(pod, "", "").map(|(by_client, _)| by_client);
+        for (code, expected) in [(0, None), (3, Some(false)), (5, Some(true)), (137, Some(true))] {
+            assert_eq!(by_client(Some(&exited(code, CREATED))), expected, "{code}");
+        }
+        assert_eq!(by_client(None), Some(true));
+    }
+
+    #[test]
+    fn fault_that_ended_before_first_probe_was_injected_when_helper_started() {
+        let created: DateTime<Utc> = CREATED.parse().unwrap();
+        // The clock of the node is correct, behind or ahead.
+        for (started_at, seconds) in [("08:00:02", 3), ("07:00:00", 1), ("09:00:00", 10)] {
+            let pod = exited(0, &format!("2027-01-15T{started_at}Z"));
+            let expected =
+                EntryObservation::Injected { at: created + TimeDelta::seconds(seconds), message: String::new() };
+            assert_eq!(injection_state(&pod, created + TimeDelta::seconds(10)), expected);
+        }
     }
 }

@@ -123,6 +123,8 @@ fn check_command(spec: &HelperPodSpec<'_>) -> Vec<String> {
 pub(super) enum HelperExit {
     /// The fault was injected and reverted.
     Succeeded,
+    /// The fault was injected, and reverted before its duration had passed.
+    Interrupted,
     /// The container no longer exists.
     TargetMissing,
     /// The fault was not injected.
@@ -142,12 +144,18 @@ pub(super) enum HelperPodState {
     Exited(HelperExit),
 }
 
-/// Returns whether a pod has not been ready since `then` or longer.
-pub(super) fn is_unready_since(pod: &Pod, then: DateTime<Utc>) -> bool {
-    let conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    let ready = conditions.into_iter().find(|it| it.type_ == "Ready" && it.status != "True");
-    let since = ready.and_then(|it| it.last_transition_time.as_ref());
-    since.is_some_and(|since| since.0.as_second() <= then.timestamp())
+/// Returns the time at which a helper injected its fault. The readiness of its pod shows the fault some seconds later.
+pub(super) fn injected_at(pod: &Pod, now: DateTime<Utc>) -> DateTime<Utc> {
+    let container = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten()).next();
+    let started = container.and_then(|it| it.state.as_ref()).and_then(|state| match &state.running {
+        Some(running) => running.started_at.as_ref(),
+        None => state.terminated.as_ref()?.started_at.as_ref(),
+    });
+    let Some(started) = started else { return now };
+    // The clock of the node can be wrong, but the container started after the creation of its pod.
+    let started = pod.meta().creation_timestamp.as_ref().map_or(started, |created| created.max(started));
+    // Timestamps omit fractions of a second. Rounding up ensures that the operator doesn't end the fault before its duration.
+    DateTime::from_timestamp(started.0.as_second() + 1, 0).map_or(now, |at| at.min(now))
 }
 
 pub(super) fn evaluate_pod(pod: &Pod) -> HelperPodState {
@@ -163,6 +171,7 @@ pub(super) fn evaluate_pod(pod: &Pod) -> HelperPodState {
             0 => HelperExit::Succeeded,
             3 => HelperExit::TargetMissing,
             2 | 4 => HelperExit::NotStarted(format!("the helper did not inject the fault{details}")),
+            5 => HelperExit::Interrupted,
             code => HelperExit::Unknown(format!("the helper exited with code {code}{details}")),
         });
     }

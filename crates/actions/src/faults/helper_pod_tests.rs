@@ -126,6 +126,7 @@ fn terminated(code: i32) -> Pod {
 #[test]
 fn helper_exit_code_determines_result() {
     assert_eq!(evaluate_pod(&terminated(0)), HelperPodState::Exited(HelperExit::Succeeded));
+    assert_eq!(evaluate_pod(&terminated(5)), HelperPodState::Exited(HelperExit::Interrupted));
     assert_eq!(evaluate_pod(&terminated(3)), HelperPodState::Exited(HelperExit::TargetMissing));
     assert_eq!(
         evaluate_pod(&terminated(4)),

@@ -35,7 +35,7 @@ use kube::{Resource, api::DynamicObject, core::Selector};
 use context::TOO_SLOW;
 use soak_api::{
     each_fault,
-    failureinjection::{FieldChange, JournalEntry, ObjectRef, RevertAction},
+    failureinjection::{EntryState, FieldChange, JournalEntry, ObjectRef, RevertAction},
     names::reason,
     selector,
 };
@@ -306,7 +306,7 @@ pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
         RevertAction::Fields { subresource, fields } => fields::revert(ctx, entry, subresource, fields).await,
         RevertAction::Restore { manifest } => restore::revert(ctx, entry, manifest).await,
         RevertAction::Created(object) => resource::revert(ctx, object).await,
-        RevertAction::Toxic(toxic_ref) => toxic::revert(ctx, toxic_ref).await,
+        RevertAction::Toxic(toxic_ref) => toxic::revert(ctx, entry, toxic_ref).await,
         RevertAction::Helper(task) => helper::revert(ctx, entry, task).await,
     }
 }
@@ -318,6 +318,14 @@ fn not_started(message: impl Into<String>) -> EntryObservation {
 /// Returns the observation that the fault is active now.
 pub(crate) fn injected(message: impl Into<String>) -> EntryObservation {
     EntryObservation::Injected { at: clock::now(), message: message.into() }
+}
+
+/// Returns the result of a revert that can't tell whether the fault was active. Only the journal can show that.
+fn reverted_if_injected(entry: &JournalEntry, message: &str) -> EntryObservation {
+    if entry.state == EntryState::Planned {
+        return not_started("the injection ended before the fault was active");
+    }
+    EntryObservation::Reverted { message: message.into() }
 }
 
 /// Returns the observation for a failed request to inject: it is either final or retried.

@@ -213,14 +213,14 @@ fn allowed_peers(namespace: &str, fault: &NetworkFault, peers: &[DynamicObject])
     let blocked: Vec<String> = parse_ranges("peer addresses", &peers.iter().flat_map(addresses).collect::<Vec<_>>())?;
     let blocked: Vec<String> = blocked.into_iter().chain(named).collect();
     let of_family = |v6: bool| blocked.iter().filter(move |range| range.contains(':') == v6).collect::<Vec<_>>();
-    let mut rules = vec![
-        json!({"ipBlock": {"cidr": "0.0.0.0/0", "except": of_family(false)}}),
-        json!({"ipBlock": {"cidr": "::/0", "except": of_family(true)}}),
-        // Some plugins apply an ipBlock only to addresses outside the cluster.
-        json!({"namespaceSelector": {"matchExpressions": [
-            {"key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": [namespace]},
-        ]}}),
-    ];
+    // The API server rejects an exception that covers its whole range.
+    let allowed = ["0.0.0.0/0", "::/0"].into_iter().filter(|all| blocked.iter().all(|range| range != all));
+    let mut rules: Vec<Value> =
+        allowed.map(|all| json!({"ipBlock": {"cidr": all, "except": of_family(all.contains(':'))}})).collect();
+    // Some plugins apply an ipBlock only to addresses outside the cluster.
+    rules.push(json!({"namespaceSelector": {"matchExpressions": [
+        {"key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": [namespace]},
+    ]}}));
     match &fault.peer_selector {
         None => rules.push(json!({"podSelector": {}})),
         Some(selector) => {
@@ -320,6 +320,13 @@ mod tests {
             let policy = serde_json::from_value(json!({"metadata": metadata})).unwrap();
             assert_eq!(describe_creator(&policy, namespace), expected, "{owners} {namespace}");
         }
+    }
+
+    #[test]
+    fn policy_has_no_range_for_family_that_is_fully_blocked() {
+        let fault = NetworkFault { addresses: vec!["0.0.0.0/0".into()], ..NetworkFault::default() };
+        let allowed = allowed_peers("n", &fault, &[]).unwrap();
+        assert_eq!(allowed.iter().filter_map(|peer| peer["ipBlock"]["cidr"].as_str()).collect::<Vec<_>>(), ["::/0"]);
     }
 
     #[test]

@@ -52,7 +52,7 @@ impl FaultKind for NodeFault {
                 while let Some(page) = pages.next_metadata().await.map_err(ApiFailure::from)? {
                     for pod in page {
                         let namespace = pod.namespace().unwrap_or_default();
-                        if is_excluded_from_drain(&pod) || ctx.check_allowed(&namespace).await.is_err() {
+                        if is_excluded_from_drain(&pod) || !allows_injections(ctx, &namespace).await? {
                             continue;
                         }
                         let target = ObjectRef {
@@ -108,6 +108,13 @@ impl FaultKind for NodeFault {
             }
             Err(failure) => injection_failure(&failure),
         }
+    }
+}
+
+async fn allows_injections(ctx: &FaultContext<'_>, namespace: &str) -> Result<bool, InjectionError> {
+    match ctx.check_allowed(namespace).await {
+        Err(InjectionError::Permanent { .. }) => Ok(false),
+        result => result.map(|()| true),
     }
 }
 

@@ -3,7 +3,7 @@
 use kube::{Resource, ResourceExt};
 use serde_json::Value;
 
-use super::{FaultContext, delete, resource::is_created_by_injection, revert_failure};
+use super::{FaultContext, delete, resource::is_created_by_injection, revert_failure, reverted_if_injected};
 use soak_api::failureinjection::{JournalEntry, ObjectRef};
 use soak_net::cluster::{
     error::{ApiFailure, Class},
@@ -22,7 +22,7 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Entr
 /// Returns how the fault ended, or `None` while the object does not exist.
 pub(super) async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<EntryObservation> {
     let object = ctx.resolve(&entry.target).await.ok()?.get().await.ok()??;
-    // A controller that replaces its pod does not revert the fault; this is part of the recovery.
+    // An owner that replaces its object does not revert the fault; this is part of the recovery.
     let by_client = object.owner_references().is_empty();
     let message = format!("{} was created again", entry.target.title());
     (uid(&object) != entry.target.uid && !is_created_by_injection(&object))
@@ -57,7 +57,7 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifes
         Ok(Some(_)) if ctx.has_pending_request() => {
             EntryObservation::Retrying { message: "an earlier request may still delete the object".into() }
         }
-        Ok(Some(_)) => EntryObservation::Reverted { message: "the object was not deleted".into() },
+        Ok(Some(_)) => reverted_if_injected(entry, "the object was not deleted"),
         Ok(None) if ctx.cluster.is_namespace_terminating(&target.namespace).await && target.kind.namespaced => {
             EntryObservation::TargetDeleted { message: format!("namespace {} is being deleted", target.namespace) }
         }

@@ -3,8 +3,8 @@
 use kube::api::DynamicObject;
 use serde_json::json;
 
-use super::{FaultContext, FaultKind, InjectionError, fields};
-use soak_api::{failureinjection::JournalEntry, fault::ScaleFault};
+use super::{FaultContext, FaultKind, InjectionError, fields, object_client};
+use soak_api::{failureinjection::JournalEntry, fault::ScaleFault, names::reason};
 use soak_net::cluster::object::PatchKind;
 
 impl FaultKind for ScaleFault {
@@ -15,6 +15,12 @@ impl FaultKind for ScaleFault {
         ctx: &FaultContext<'_>,
         targets: &[DynamicObject],
     ) -> Result<Vec<JournalEntry>, InjectionError> {
+        // The API server would store an unknown field of a custom resource, but nothing would be scaled.
+        if let Some(object) = targets.iter().find(|object| object.data["spec"]["replicas"].is_null()) {
+            let title = object_client(ctx, object).await?.display_name();
+            let message = format!("{title} has no field spec.replicas; to change another field, use the fault `patch`");
+            return Err(InjectionError::permanent(reason::INVALID_SPEC, message));
+        }
         fields::entries(ctx, targets, PatchKind::Merge, &json!({"spec": {"replicas": self.replicas}})).await
     }
 }

@@ -7,8 +7,11 @@ use std::time::Duration;
 use reqwest::Url;
 use serde_json::{Value, json};
 
-use super::{FaultContext, InjectionError, TOO_SLOW, injected};
-use soak_api::{failureinjection::ToxicRef, names::reason};
+use super::{FaultContext, InjectionError, TOO_SLOW, injected, reverted_if_injected};
+use soak_api::{
+    failureinjection::{JournalEntry, ToxicRef},
+    names::reason,
+};
 use soak_net::request::{self, Request};
 use soak_plan::injection::EntryObservation;
 
@@ -66,9 +69,10 @@ pub(super) async fn list_proxies(ctx: &FaultContext<'_>, url: &str) -> Result<Va
 }
 
 enum ToxicState {
-    Active,
-    /// The toxic exists, but another client has changed its values.
-    Modified,
+    Active {
+        /// Whether another client has changed the values of the toxic.
+        is_modified: bool,
+    },
     Inactive,
     ProxyMissing,
 }
@@ -99,13 +103,13 @@ fn is_modified(proxy: &Value, toxic: &Value) -> bool {
 
 async fn read_state(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Result<ToxicState, String> {
     let response = send(ctx, &toxic_ref.url, "GET", &format!("/proxies/{}", toxic_ref.proxy), None).await;
+    let toxic = toxic_ref.toxic.as_ref();
     match response.map_err(|(_, message)| message)? {
         response if response.status == 404 => Ok(ToxicState::ProxyMissing),
         response if !response.is_success() => Err(response.error_message()),
-        response if toxic_ref.toxic.as_ref().is_some_and(|toxic| is_modified(&response.json, toxic)) => {
-            Ok(ToxicState::Modified)
+        response if is_active(&response.json, toxic) => {
+            Ok(ToxicState::Active { is_modified: toxic.is_some_and(|toxic| is_modified(&response.json, toxic)) })
         }
-        response if is_active(&response.json, toxic_ref.toxic.as_ref()) => Ok(ToxicState::Active),
         _ => Ok(ToxicState::Inactive),
     }
 }
@@ -113,7 +117,7 @@ async fn read_state(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Result<Toxi
 pub(super) async fn inject(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> EntryObservation {
     let retry = |message: String| EntryObservation::Retrying { message };
     match read_state(ctx, toxic_ref).await {
-        Ok(ToxicState::Active | ToxicState::Modified) => return injected(String::new()),
+        Ok(ToxicState::Active { .. }) => return injected(String::new()),
         Ok(ToxicState::ProxyMissing) => {
             let message = format!("proxy {} no longer exists", toxic_ref.proxy);
             return EntryObservation::NotInjected { reason: reason::NO_MATCHING_TARGET.into(), message };
@@ -134,7 +138,7 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
         Ok(response) if !response.is_success() => retry(response.error_message()),
         Err((_, message)) => retry(message),
         Ok(_) => match read_state(ctx, toxic_ref).await {
-            Ok(ToxicState::Active | ToxicState::Modified) => injected(String::new()),
+            Ok(ToxicState::Active { .. }) => injected(String::new()),
             Ok(_) => retry("Toxiproxy accepted the request, but the fault is not active".into()),
             Err(message) => retry(message),
         },
@@ -144,8 +148,8 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
 /// Returns how the fault ended, or `None` while it exists or Toxiproxy does not respond.
 pub(super) async fn check(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Option<EntryObservation> {
     match read_state(ctx, toxic_ref).await.ok()? {
-        ToxicState::Active => None,
-        ToxicState::Modified => {
+        ToxicState::Active { is_modified: false } => None,
+        ToxicState::Active { is_modified: true } => {
             let message = format!("another client has changed the toxic of proxy {}", toxic_ref.proxy);
             Some(EntryObservation::Ended { by_client: true, message })
         }
@@ -156,7 +160,7 @@ pub(super) async fn check(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Optio
     }
 }
 
-pub(super) async fn revert(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> EntryObservation {
+pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, toxic_ref: &ToxicRef) -> EntryObservation {
     let retry = |message: String| EntryObservation::Retrying { message };
     let proxy_missing =
         || EntryObservation::TargetDeleted { message: format!("proxy {} no longer exists", toxic_ref.proxy) };
@@ -164,9 +168,9 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
         Ok(ToxicState::Inactive) if ctx.has_pending_request() => {
             return retry("an earlier request may still inject the fault".into());
         }
-        Ok(ToxicState::Inactive) => return EntryObservation::Reverted { message: String::new() },
+        Ok(ToxicState::Inactive) => return reverted_if_injected(entry, ""),
         Ok(ToxicState::ProxyMissing) => return proxy_missing(),
-        Ok(ToxicState::Active | ToxicState::Modified) => {}
+        Ok(ToxicState::Active { .. }) => {}
         Err(message) => return handle_unreachable(ctx, toxic_ref, message).await,
     }
     let proxy = format!("/proxies/{}", toxic_ref.proxy);
@@ -184,9 +188,7 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
     match read_state(ctx, toxic_ref).await {
         Ok(ToxicState::Inactive) => EntryObservation::Reverted { message: String::new() },
         Ok(ToxicState::ProxyMissing) => proxy_missing(),
-        Ok(ToxicState::Active | ToxicState::Modified) => {
-            retry("Toxiproxy accepted the request, but the fault is still active".into())
-        }
+        Ok(ToxicState::Active { .. }) => retry("Toxiproxy accepted the request, but the fault is still active".into()),
         Err(message) => handle_unreachable(ctx, toxic_ref, message).await,
     }
 }

@@ -71,8 +71,8 @@ impl FaultKind for ToxiproxyFault {
                 let message = format!("the name of proxy `{name}` is not valid in a URL");
                 return Err(InjectionError::permanent(reason::INVALID_SPEC, message));
             }
-            // The revert would enable a proxy that was disabled before.
-            if self.disabled && proxy["enabled"] == json!(false) {
+            // A toxic has no effect on a disabled proxy, and the revert of `disabled` would enable it.
+            if proxy["enabled"] == json!(false) {
                 continue;
             }
             let toxic_ref = ToxicRef {
@@ -86,7 +86,7 @@ impl FaultKind for ToxiproxyFault {
         if entries.is_empty() {
             return Err(InjectionError::Temporary {
                 reason: reason::NO_MATCHING_TARGET.into(),
-                message: "all matching proxies are already disabled".into(),
+                message: "all matching proxies are disabled".into(),
             });
         }
         Ok(entries)

@@ -9,7 +9,7 @@ use super::{
     network::{open_pod_network, run_in_network},
     partition,
     prefix::{Prefix, RouteAction, routes},
-    process_scope::{ProcessScope, list_processes, strip_runtime},
+    process_scope::{ProcessScope, list_processes, process_state, strip_runtime},
     resolv, signals,
 };
 
@@ -176,14 +176,15 @@ impl NodeTask<'_> {
         }
     }
 
-    /// Returns whether the container or the pod still has processes.
-    pub(super) fn target_exists(&self) -> io::Result<bool> {
-        match self.action {
-            HelperAction::Pause | HelperAction::Signal { .. } => {
-                Ok(!list_processes(self.proc, self.container())?.is_empty())
-            }
-            HelperAction::Cut { .. } | HelperAction::Dns { .. } => Ok(open_pod_network(self.proc, self.pod)?.is_some()),
-        }
+    /// Returns the live processes of the container, or of the pod if the fault changes its network.
+    pub(super) fn processes(&self) -> io::Result<Vec<u32>> {
+        let scope = match self.action {
+            HelperAction::Pause | HelperAction::Signal { .. } => self.container(),
+            HelperAction::Cut { .. } | HelperAction::Dns { .. } => ProcessScope::Pod(self.pod),
+        };
+        let mut pids = list_processes(self.proc, scope)?;
+        pids.retain(|pid| process_state(self.proc, *pid).is_some_and(|state| !signals::has_ended(state)));
+        Ok(pids)
     }
 
     /// Returns the routes of the fault, or `None` if the DNS servers are unknown because the container has no process.

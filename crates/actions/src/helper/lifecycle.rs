@@ -17,10 +17,10 @@ use super::{
 
 /// Interval of checks whether the fault has ended. A short interval limits the error if the clock is changed.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Number of polls between two checks whether the target still exists.
-const POLLS_PER_CHECK: u32 = 10;
-/// Time for a container or pod without processes to restart.
-const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
+/// Number of polls between two checks whether the fault is still active.
+const POLLS_PER_CHECK: u32 = 5;
+/// Time after which a missing fault counts as ended. The processes of a killed container need some time to exit.
+const CONFIRMATION_TIME: Duration = Duration::from_secs(2);
 /// Maximum time to revert the fault of another helper.
 const REVERT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -72,9 +72,12 @@ async fn inject(helper: &NodeHelper, task: &NodeTask<'_>) -> ExitStatus {
     if task.is_one_shot() {
         return ExitStatus::Success;
     }
-    let reason = wait_for_end(helper, task, &mut term, &mut int).await;
+    let (status, reason) = wait_for_end(helper, task, &mut term, &mut int).await;
     print_json(&json!({"ending": reason}));
-    revert(task, None).await
+    match revert(task, None).await {
+        ExitStatus::Success => status,
+        other => other,
+    }
 }
 
 fn not_started(message: &str) -> ExitStatus {
@@ -82,31 +85,41 @@ fn not_started(message: &str) -> ExitStatus {
     ExitStatus::NotStarted
 }
 
-/// Waits until the fault must be reverted, and returns the reason.
-async fn wait_for_end(helper: &NodeHelper, task: &NodeTask<'_>, term: &mut Signal, int: &mut Signal) -> &'static str {
+/// Waits until the fault must be reverted. Returns the exit status after a successful revert, and the reason.
+async fn wait_for_end(
+    helper: &NodeHelper,
+    task: &NodeTask<'_>,
+    term: &mut Signal,
+    int: &mut Signal,
+) -> (ExitStatus, &'static str) {
     let started = Instant::now();
+    let affected = task.processes().unwrap_or_default();
     let mut missing_since = None;
     let mut polls: u32 = 0;
     loop {
         tokio::select! {
-            _ = term.recv() => return "stop requested",
-            _ = int.recv() => return "stop requested",
+            _ = term.recv() => return (ExitStatus::Interrupted, "stop requested"),
+            _ = int.recv() => return (ExitStatus::Interrupted, "stop requested"),
             () = tokio::time::sleep(POLL_INTERVAL) => {}
         }
         let has_ended = helper.until.is_some_and(|until| Utc::now() >= until)
             || helper.duration_ms.is_some_and(|milliseconds| started.elapsed() >= Duration::from_millis(milliseconds));
         if has_ended {
-            return "duration has passed";
+            return (ExitStatus::Success, "duration has passed");
         }
         polls = polls.wrapping_add(1);
-        if polls.is_multiple_of(POLLS_PER_CHECK) {
-            match task.target_exists() {
-                Ok(false) if missing_since.is_some_and(|since: Instant| since.elapsed() > RESTART_TIMEOUT) => {
-                    return "the target no longer exists";
-                }
-                Ok(false) => _ = missing_since.get_or_insert_with(Instant::now),
-                _ => missing_since = None,
-            }
+        if !polls.is_multiple_of(POLLS_PER_CHECK) {
+            continue;
+        }
+        if !matches!(task.is_active(), Ok(false)) {
+            missing_since = None;
+        } else if missing_since.get_or_insert_with(Instant::now).elapsed() >= CONFIRMATION_TIME {
+            // A restarted container or pod has none of its former processes.
+            return if task.processes().unwrap_or_default().iter().any(|pid| affected.contains(pid)) {
+                (ExitStatus::Interrupted, "another client removed the fault")
+            } else {
+                (ExitStatus::TargetMissing, "the target no longer exists")
+            };
         }
     }
 }

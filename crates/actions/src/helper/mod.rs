@@ -39,6 +39,8 @@ pub enum ExitStatus {
     TargetMissing = 3,
     /// The fault was not injected.
     NotStarted = 4,
+    /// The fault was reverted early, because the helper was stopped or another client removed the fault.
+    Interrupted = 5,
 }
 
 impl From<ExitStatus> for ExitCode {

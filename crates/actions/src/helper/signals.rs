@@ -47,7 +47,7 @@ fn is_stopped(state: char) -> bool {
     matches!(state, 'T' | 't')
 }
 
-fn has_ended(state: char) -> bool {
+pub(super) fn has_ended(state: char) -> bool {
     matches!(state, 'Z' | 'X' | 'x')
 }
 

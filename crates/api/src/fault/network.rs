@@ -68,6 +68,9 @@ impl FaultSpec for NetworkFault {
         if !self.except.is_empty() && !self.isolates() {
             return Some(("except", "must not be set together with peerSelector or addresses".into()));
         }
+        if self.except.iter().any(|range| range == "0.0.0.0/0") {
+            return Some(("except", "must not contain 0.0.0.0/0; to block only IPv6, set addresses to ::/0".into()));
+        }
         if self.mode == PartitionMode::NetworkPolicy && self.peer_count.is_some() {
             return Some((
                 "peerCount",

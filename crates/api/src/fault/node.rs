@@ -11,11 +11,11 @@ use crate::{selector, step::is_false};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeFault {
-    /// Whether to evict the pods of the nodes, as `kubectl drain` does. Disruption budgets apply. Pods of DaemonSets and static pods are
-    /// not evicted.
+    /// Whether to evict the pods of the nodes, as `kubectl drain` does. Disruption budgets apply. Pods of DaemonSets, static pods, and pods
+    /// in namespaces that don't allow injections are not evicted.
     #[serde(default, skip_serializing_if = "is_false")]
     pub drain: bool,
-    /// Label selector for the pods to evict. Defaults to all pods.
+    /// Label selector for the pods to evict. Requires `drain`. Defaults to all pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "selector::schema")]
     pub pod_selector: Option<LabelSelector>,
@@ -26,5 +26,9 @@ impl FaultSpec for NodeFault {
 
     fn lifetime(&self) -> FaultLifetime {
         FaultLifetime::UntilReverted
+    }
+
+    fn problem(&self) -> Option<(&'static str, String)> {
+        (self.pod_selector.is_some() && !self.drain).then(|| ("podSelector", "requires drain: true".into()))
     }
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{FaultLifetime, FaultSpec};
 
-/// Fault that changes `spec.replicas` of objects.
+/// Fault that changes `spec.replicas` of objects. The objects must have this field.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ScaleFault {

@@ -49,7 +49,7 @@ pub struct Environment {
     pub parameters: BTreeMap<String, String>,
     /// Digest of all fields of the spec that must not change during the run attempt.
     pub spec_digest: String,
-    /// Generation of the spec.
+    /// Generation of the run when the record was written. To identify the spec of the run attempt, use `specDigest`.
     pub spec_generation: i64,
     /// Cluster of each role.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

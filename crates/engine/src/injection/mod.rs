@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::{Decision, clock_skew};
 use soak_api::{
     FailureInjection, FailureInjectionStatus,
-    failureinjection::{EntryState, InjectionPhase, JournalEntry, NoTargetPolicy, RevertAction},
+    failureinjection::{EntryState, HelperTask, InjectionPhase, JournalEntry, NoTargetPolicy, RevertAction},
     fault::Fault,
     names::{FINALIZER, event, reason},
     text,
@@ -442,11 +442,9 @@ impl InjectionMachine<'_> {
         self.is_ended_by_revert() && !self.observations.has_checked_fault
     }
 
-    /// Returns whether the fault lasts until the operator reverts it. Helpers end their faults themselves.
+    /// Returns whether the fault lasts until it is reverted.
     fn is_ended_by_revert(&self) -> bool {
-        let journal = &self.status.journal;
-        !journal.is_empty()
-            && journal.iter().all(|entry| !matches!(entry.revert, RevertAction::Nothing | RevertAction::Helper(_)))
+        !self.status.journal.is_empty() && self.status.journal.iter().all(|entry| lasts(&entry.revert))
     }
 
     /// Reverts the fault on all targets. An entry is final only after the operator has verified the state of its target.
@@ -499,6 +497,10 @@ impl InjectionMachine<'_> {
                     continue;
                 }
             };
+            if entry.state == EntryState::Planned && proves_injection(&entry.revert, state) {
+                // The exact start of the fault was never stored.
+                entry.injected_at = self.status.journaled_at;
+            }
             entry.state = state;
             entry.reverted_at = Some(now);
             entry.message = text::cut(message, text::MESSAGE);
@@ -610,6 +612,23 @@ impl InjectionMachine<'_> {
 
     fn emit_event(&mut self, type_: ObjectEventType, reason: &str, message: String) {
         self.effects.push(InjectionEffect::EmitEvent(ObjectEvent { type_, reason: reason.into(), message }));
+    }
+}
+
+/// Returns whether a fault lasts until it is reverted. A killed pod or a single signal has nothing to revert.
+fn lasts(revert: &RevertAction) -> bool {
+    !matches!(revert, RevertAction::Nothing | RevertAction::Helper(HelperTask { one_shot: true, .. }))
+}
+
+/// Returns whether the result of a revert shows that the fault was active.
+fn proves_injection(revert: &RevertAction, result: EntryState) -> bool {
+    match revert {
+        // A created object may never have become active. Without a revert, the observation has the time of the injection.
+        RevertAction::Created(_) | RevertAction::Nothing => false,
+        RevertAction::Restore { .. } => matches!(result, EntryState::Reverted | EntryState::Superseded),
+        RevertAction::Fields { .. } | RevertAction::Helper(_) | RevertAction::Toxic(_) => {
+            result == EntryState::Reverted
+        }
     }
 }
 

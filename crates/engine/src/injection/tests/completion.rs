@@ -496,3 +496,27 @@ fn late_effect_of_pod_deletion_does_not_extend_recovery() {
     let late = RecoveryState::Healthy { at: effect_at + TimeDelta::seconds(1), unhealthy_at: Some(effect_at) };
     assert_eq!(decide(5, late).reason, reason::NOT_RECOVERED);
 }
+
+#[test]
+fn fault_that_only_its_revert_finds_counts_as_injected() {
+    let reverted = EntryObservation::Reverted { message: String::new() };
+    let modified = EntryObservation::TargetModified { message: String::new() };
+    let fields = RevertAction::Fields { subresource: String::new(), fields: Vec::new() };
+    let restore = RevertAction::Restore { manifest: json!({}) };
+    for (revert, observation, is_injected) in [
+        (&fields, &reverted, true),
+        (&fields, &modified, false),
+        (&restore, &reverted, true),
+        (&restore, &modified, true),
+    ] {
+        let mut world = World::new(&json!({"abort": true, "duration": "1m"}));
+        world.injection.status = Some(soak_api::FailureInjectionStatus {
+            phase: InjectionPhase::Injecting,
+            journal: vec![soak_api::failureinjection::JournalEntry { revert: revert.clone(), ..Default::default() }],
+            journaled_at: Some(world.now),
+            ..Default::default()
+        });
+        let status = world.decide(&entry(observation.clone())).status;
+        assert_eq!(status.injected_at, is_injected.then_some(world.now), "{revert:?} {observation:?}");
+    }
+}

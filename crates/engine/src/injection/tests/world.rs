@@ -370,6 +370,9 @@ impl World {
         if self.uid != uid || self.uid.is_none() {
             return Some(EntryObservation::TargetDeleted { message: "gone".into() });
         }
+        if self.value == before && self.status().journal[index].state == EntryState::Planned {
+            return Some(EntryObservation::NotInjected { reason: "NotInjected".into(), message: String::new() });
+        }
         if self.value == before {
             return Some(EntryObservation::Reverted { message: String::new() });
         }
