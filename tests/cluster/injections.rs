@@ -588,6 +588,12 @@ async fn invalid_injections_fail_with_clear_message() {
         ),
         ("no-target", json!({"patch": {"patch": {}}, "duration": "1s"}), "InvalidSpec", "spec.target"),
         (
+            "no-replicas",
+            json!({"target": target, "scale": {"replicas": 0}, "duration": "1s"}),
+            "InvalidSpec",
+            "has no field spec.replicas",
+        ),
+        (
             "no-change",
             json!({"target": target, "patch": {"patch": {"data": {"mode": "good"}}}, "duration": "1s"}),
             "NoChange",

@@ -289,14 +289,15 @@ async fn fault_of_killed_helper_is_reverted_by_new_helper() {
 async fn pause_ends_if_other_client_resumes_processes_or_stops_helper() {
     let fixture = Fixture::create().await;
     for (name, signal, signals_helper) in [("resumed", "-CONT", false), ("stopped", "-TERM", true)] {
-        let mut pod = fixture.create_script_pod(name, COUNT_SCRIPT).await;
+        let mut pod = fixture.create_script_pod(name, &format!("sleep 600 & {COUNT_SCRIPT}")).await;
         fixture.inject(name, json!({"target": target(name), "process": {}, "duration": "10m"})).await;
         let injection = fixture.wait_until_injected(name).await;
         if signals_helper {
             pod = fixture.helpers.pods().get(&fixture.helper_pods(&injection).await[0]).await.unwrap();
         }
-        // The process that holds the namespaces of the pod must keep running.
-        for pid in processes(&pod.uid().unwrap()).into_iter().filter(|pid| !command_line(*pid).starts_with("/pause")) {
+        // Child processes of the script remain paused.
+        let is_program = |pid: &u32| ["while true", "--for-ms"].iter().any(|text| command_line(*pid).contains(text));
+        for pid in processes(&pod.uid().unwrap()).into_iter().filter(is_program) {
             Command::new("kill").args([signal, &pid.to_string()]).status().unwrap();
         }
         assert_eq!(fixture.wait_until_recovered(name).await, [EntryState::Reverted]);

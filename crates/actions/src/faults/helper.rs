@@ -291,20 +291,20 @@ async fn check_container(
 
 /// Returns what the state of a helper pod means for the injection.
 fn injection_state(pod: &Pod, now: DateTime<Utc>) -> EntryObservation {
-    let not_injected =
-        |reason: &str, message: &str| EntryObservation::NotInjected { reason: reason.into(), message: message.into() };
-    match &evaluate_pod(pod) {
-        // A short fault can end before the first probe.
-        HelperPodState::Active | HelperPodState::Exited(HelperExit::Succeeded | HelperExit::Interrupted) => {
+    // Unlike `NotInjected`, a failure leads to a revert, which deletes the helper pod.
+    let failed = |reason: &str, message: String| EntryObservation::Failed { reason: reason.into(), message };
+    match evaluate_pod(pod) {
+        // The fault can end before the first probe.
+        HelperPodState::Active
+        | HelperPodState::Exited(HelperExit::Succeeded | HelperExit::Interrupted | HelperExit::TargetLost) => {
             EntryObservation::Injected { at: helper_pod::injected_at(pod, now), message: String::new() }
         }
-        HelperPodState::Pending { message } => EntryObservation::Retrying { message: message.clone() },
+        HelperPodState::Pending { message } => EntryObservation::Retrying { message },
         HelperPodState::Exited(HelperExit::TargetMissing) => {
-            not_injected(reason::NO_MATCHING_TARGET, "the container no longer has processes")
+            failed(reason::NO_MATCHING_TARGET, "the container no longer has processes".into())
         }
-        HelperPodState::Exited(HelperExit::NotStarted(message)) => not_injected(reason::INFRASTRUCTURE_ERROR, message),
-        HelperPodState::Exited(HelperExit::Unknown(message)) => {
-            EntryObservation::Failed { reason: reason::INFRASTRUCTURE_ERROR.into(), message: message.clone() }
+        HelperPodState::Exited(HelperExit::NotStarted(message) | HelperExit::Unknown(message)) => {
+            failed(reason::INFRASTRUCTURE_ERROR, message)
         }
     }
 }
@@ -320,7 +320,9 @@ fn find_early_end(pod: Option<&Pod>, helper: &str, target: &str) -> Option<(bool
     match exit {
         HelperExit::Succeeded => None,
         HelperExit::Interrupted => Some((true, format!("another client removed the fault or stopped {helper}"))),
-        HelperExit::TargetMissing => Some((false, format!("the container in {target} was restarted"))),
+        HelperExit::TargetLost | HelperExit::TargetMissing => {
+            Some((false, format!("the container in {target} was restarted")))
+        }
         HelperExit::NotStarted(_) | HelperExit::Unknown(_) => Some((true, format!("{helper} has terminated"))),
     }
 }
@@ -391,7 +393,7 @@ async fn try_revert(
         Some((_, HelperPodState::Exited(HelperExit::Succeeded | HelperExit::Interrupted))) => {
             EntryObservation::Reverted { message: String::new() }
         }
-        Some((_, HelperPodState::Exited(HelperExit::TargetMissing))) => {
+        Some((_, HelperPodState::Exited(HelperExit::TargetLost | HelperExit::TargetMissing))) => {
             EntryObservation::TargetDeleted { message: "the processes no longer exist".into() }
         }
         Some((_, HelperPodState::Exited(HelperExit::NotStarted(message)))) => {
@@ -478,7 +480,7 @@ async fn revert_with_second_helper(
         HelperPodState::Exited(HelperExit::Succeeded | HelperExit::Interrupted) => {
             Ok(reverted_if_injected(entry, "reverted by a second helper, because the first one was lost"))
         }
-        HelperPodState::Exited(HelperExit::TargetMissing) => {
+        HelperPodState::Exited(HelperExit::TargetLost | HelperExit::TargetMissing) => {
             Ok(EntryObservation::TargetDeleted { message: "the processes no longer exist".into() })
         }
         HelperPodState::Exited(HelperExit::NotStarted(message) | HelperExit::Unknown(message)) => {
@@ -508,7 +510,7 @@ mod tests {
     #[test]
     fn exit_code_shows_whether_client_ended_fault() {
         let by_client = |pod: Option<&Pod>| find_early_end(pod, "", "").map(|(by_client, _)| by_client);
-        for (code, expected) in [(0, None), (3, Some(false)), (5, Some(true)), (137, Some(true))] {
+        for (code, expected) in [(0, None), (3, Some(false)), (5, Some(true)), (6, Some(false)), (137, Some(true))] {
             assert_eq!(by_client(Some(&exited(code, CREATED))), expected, "{code}");
         }
         assert_eq!(by_client(None), Some(true));
@@ -518,8 +520,8 @@ mod tests {
     fn fault_that_ended_before_first_probe_was_injected_when_helper_started() {
         let created: DateTime<Utc> = CREATED.parse().unwrap();
         // The clock of the node is correct, behind or ahead.
-        for (started_at, seconds) in [("08:00:02", 3), ("07:00:00", 1), ("09:00:00", 10)] {
-            let pod = exited(0, &format!("2027-01-15T{started_at}Z"));
+        for (code, started_at, seconds) in [(0, "08:00:02", 3), (5, "07:00:00", 1), (6, "09:00:00", 10)] {
+            let pod = exited(code, &format!("2027-01-15T{started_at}Z"));
             let expected =
                 EntryObservation::Injected { at: created + TimeDelta::seconds(seconds), message: String::new() };
             assert_eq!(injection_state(&pod, created + TimeDelta::seconds(10)), expected);

@@ -125,7 +125,9 @@ pub(super) enum HelperExit {
     Succeeded,
     /// The fault was injected, and reverted before its duration had passed.
     Interrupted,
-    /// The container no longer exists.
+    /// The fault was injected, and then ended with its container.
+    TargetLost,
+    /// The helper didn't find the container.
     TargetMissing,
     /// The fault was not injected.
     NotStarted(String),
@@ -172,6 +174,7 @@ pub(super) fn evaluate_pod(pod: &Pod) -> HelperPodState {
             3 => HelperExit::TargetMissing,
             2 | 4 => HelperExit::NotStarted(format!("the helper did not inject the fault{details}")),
             5 => HelperExit::Interrupted,
+            6 => HelperExit::TargetLost,
             code => HelperExit::Unknown(format!("the helper exited with code {code}{details}")),
         });
     }

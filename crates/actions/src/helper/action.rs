@@ -187,6 +187,11 @@ impl NodeTask<'_> {
         Ok(pids)
     }
 
+    /// Returns whether a process runs although the fault pauses its container.
+    pub(super) fn escapes_pause(&self, pid: u32) -> bool {
+        *self.action == HelperAction::Pause && process_state(self.proc, pid).is_some_and(|it| !signals::is_stopped(it))
+    }
+
     /// Returns the routes of the fault, or `None` if the DNS servers are unknown because the container has no process.
     fn planned_routes(&self) -> io::Result<Option<std::collections::BTreeSet<(Prefix, RouteAction)>>> {
         Ok(Some(match self.action {

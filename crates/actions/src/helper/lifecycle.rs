@@ -76,6 +76,7 @@ async fn inject(helper: &NodeHelper, task: &NodeTask<'_>) -> ExitStatus {
     print_json(&json!({"ending": reason}));
     match revert(task, None).await {
         ExitStatus::Success => status,
+        ExitStatus::TargetMissing => ExitStatus::TargetLost,
         other => other,
     }
 }
@@ -93,7 +94,8 @@ async fn wait_for_end(
     int: &mut Signal,
 ) -> (ExitStatus, &'static str) {
     let started = Instant::now();
-    let affected = task.processes().unwrap_or_default();
+    let mut affected = task.processes().unwrap_or_default();
+    affected.retain(|pid| !task.escapes_pause(*pid));
     let mut missing_since = None;
     let mut polls: u32 = 0;
     loop {
@@ -111,14 +113,16 @@ async fn wait_for_end(
         if !polls.is_multiple_of(POLLS_PER_CHECK) {
             continue;
         }
-        if !matches!(task.is_active(), Ok(false)) {
+        let Ok(mut remaining) = task.processes() else { continue };
+        remaining.retain(|pid| affected.contains(pid));
+        if task.is_active().unwrap_or(true) && !remaining.iter().any(|pid| task.escapes_pause(*pid)) {
             missing_since = None;
         } else if missing_since.get_or_insert_with(Instant::now).elapsed() >= CONFIRMATION_TIME {
             // A restarted container or pod has none of its former processes.
-            return if task.processes().unwrap_or_default().iter().any(|pid| affected.contains(pid)) {
-                (ExitStatus::Interrupted, "another client removed the fault")
+            return if remaining.is_empty() {
+                (ExitStatus::TargetLost, "the target no longer exists")
             } else {
-                (ExitStatus::TargetMissing, "the target no longer exists")
+                (ExitStatus::Interrupted, "another client removed the fault")
             };
         }
     }

@@ -41,6 +41,8 @@ pub enum ExitStatus {
     NotStarted = 4,
     /// The fault was reverted early, because the helper was stopped or another client removed the fault.
     Interrupted = 5,
+    /// The fault was injected, and then ended with its container.
+    TargetLost = 6,
 }
 
 impl From<ExitStatus> for ExitCode {

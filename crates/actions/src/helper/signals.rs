@@ -43,7 +43,7 @@ pub(super) fn signal_all(proc: &Path, scope: ProcessScope<'_>, signal: Signal) -
     Ok(sent)
 }
 
-fn is_stopped(state: char) -> bool {
+pub(super) fn is_stopped(state: char) -> bool {
     matches!(state, 'T' | 't')
 }
 

@@ -318,8 +318,10 @@ impl InjectionMachine<'_> {
             return self.start_reverting(reason::INJECTION_TIMEOUT, Some(&message));
         }
         if !pending.is_empty() {
-            // A replacement can be ready before the target has terminated.
-            if terminating.is_some() {
+            // A replacement can be ready before the target has terminated. A helper confirms its fault some seconds after its start.
+            let has_started_helper =
+                |entry: &JournalEntry| matches!(entry.revert, RevertAction::Helper(_)) && !entry.message.is_empty();
+            if terminating.is_some() || self.status.journal.iter().any(has_started_helper) {
                 self.check_effect();
             }
             self.effects.extend(pending.into_iter().map(InjectionEffect::Inject));

@@ -520,3 +520,19 @@ fn fault_that_only_its_revert_finds_counts_as_injected() {
         assert_eq!(status.injected_at, is_injected.then_some(world.now), "{revert:?} {observation:?}");
     }
 }
+
+#[test]
+fn effect_is_checked_while_helper_starts() {
+    let mut world = World::new(&json!({"duration": "4s", "effect": recovery()}));
+    let revert = RevertAction::Helper(soak_api::failureinjection::HelperTask::default());
+    world.injection.status = Some(soak_api::FailureInjectionStatus {
+        phase: InjectionPhase::Injecting,
+        journal: vec![soak_api::failureinjection::JournalEntry { revert, ..Default::default() }],
+        journaled_at: Some(world.now),
+        ..Default::default()
+    });
+    world.injection.metadata.finalizers = Some(vec![soak_api::names::FINALIZER.into()]);
+    assert!(!world.decide(&InjectionObservations::default()).effects.contains(&InjectionEffect::CheckEffect));
+    let starting = entry(EntryObservation::Retrying { message: "the helper is starting".into() });
+    assert!(world.decide(&starting).effects.contains(&InjectionEffect::CheckEffect));
+}
