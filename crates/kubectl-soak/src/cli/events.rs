@@ -5,7 +5,10 @@ use std::{collections::HashSet, process::ExitCode};
 use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::Event;
 
-use super::{CliError, Cluster, cluster, print, read_report_records, read_run, table::format_table, text::age, warn};
+use super::{
+    CliError, Cluster, cluster, print, read_report_records, read_run, table::format_table, text::age, warn,
+    warn_about_missing_records,
+};
 use crate::report::RunRecords;
 use soak_api::{SoakRunStatus, records::RunRef};
 use soak_net::{clock, results::RunLog};
@@ -71,12 +74,7 @@ fn object_names(run: &RunRef, status: &SoakRunStatus, records: &RunRecords) -> H
 /// Prints the run log of a run attempt.
 pub(super) async fn print_run_log(cluster: &Cluster, run: &str, attempt: Option<u32>) -> Result<ExitCode, CliError> {
     let records = read_report_records(cluster, run, attempt).await?;
-    if !records.is_complete() {
-        let (stored, completed) = (records.cycles.len(), records.completed_cycles());
-        warn(format_args!(
-            "warning: only {stored} of {completed} cycles still have a record; see spec.results.retention"
-        ));
-    }
+    warn_about_missing_records(&records);
     let summary = records.summary.clone().unwrap_or_default();
     let mut log = RunLog::new(&summary);
     records.sections().try_for_each(|record| print(&log.section(record)))?;

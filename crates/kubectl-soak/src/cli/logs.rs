@@ -21,7 +21,7 @@ use crate::report::RunRecords;
 use soak_api::{
     SoakRun, SoakRunSpec, SoakRunStatus,
     records::{CycleRecord, StepRecord},
-    status::{Outcome, SectionKind},
+    status::{Outcome, SectionKind, StepState},
 };
 use soak_net::results::RecordPart;
 
@@ -230,7 +230,8 @@ fn recorded_logs<'a>(section: &'a CycleRecord, options: &LogOptions) -> Vec<(Str
     for (phase, step) in section.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step))) {
         let path = format!("{}/{}", phase.name, step.name);
         let Some(log) = step.log.as_ref().filter(|log| !log.text.is_empty()) else { continue };
-        if !is_selected(&path, options.step.as_deref()) || (options.failed && step.outcome != Some(Outcome::Failed)) {
+        let has_failed = step.outcome == Some(Outcome::Failed) || step.state == StepState::Failed;
+        if !is_selected(&path, options.step.as_deref()) || (options.failed && !has_failed) {
             continue;
         }
         let omitted = log.truncated.then_some("(earlier lines are not in the record)");

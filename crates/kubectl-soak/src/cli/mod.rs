@@ -156,6 +156,15 @@ fn warn(line: std::fmt::Arguments<'_>) {
     let _ = writeln!(io::stderr(), "{}", soak_api::text::printable(&line.to_string()).replace('\n', " "));
 }
 
+fn warn_about_missing_records(records: &RunRecords) {
+    if !records.is_complete() {
+        let (run, stored, completed) = (&records.run.name, records.cycles.len(), records.completed_cycles());
+        warn(format_args!(
+            "warning: only {stored} of {completed} cycles of soakrun \"{run}\" still have a record; see spec.results.retention"
+        ));
+    }
+}
+
 fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
     match arguments.command {
         Command::Cluster(command) => {
@@ -237,6 +246,7 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
         }
         ClusterCommand::Compare { before, after, json, exit_code } => {
             let (old, new) = (read_records(cluster, &before, None).await?, read_records(cluster, &after, None).await?);
+            [&old, &new].into_iter().for_each(warn_about_missing_records);
             let rows =
                 report::compare(&report::series(&old.cycles), &report::series(&new.cycles), report::SIGNIFICANCE);
             if json {

@@ -54,7 +54,9 @@ fn render_case(report: &Report, section: Option<&CycleRecord>, case: &TestCase<'
     };
     let section = section.map(section_name);
     let suite = [Some(report.run.name.as_str()), section.as_deref(), case.phase];
-    let attempts = case.step.map_or(1, |step| step.attempts);
+    // A retry of the phase also repeats steps that have succeeded.
+    let failed_step = case.step.filter(|step| failed_attempts(step).next().is_some());
+    let retries = failed_step.map_or(0, |step| step.attempts.saturating_sub(1));
     let seconds = case.step.and_then(|step| step.seconds);
     #[expect(clippy::cast_possible_truncation, reason = "a duration in milliseconds")]
     let duration = seconds.map_or(0, |seconds| (seconds * 1_000.0).round() as i64);
@@ -63,9 +65,9 @@ fn render_case(report: &Report, section: Option<&CycleRecord>, case: &TestCase<'
         "status": status,
         "duration": duration,
         "suite": suite.into_iter().flatten().collect::<Vec<_>>(),
-        "retries": attempts.saturating_sub(1),
+        "retries": retries,
         // CTRF calls a test flaky if it succeeds after a retry.
-        "flaky": status == "passed" && attempts > 1,
+        "flaky": status == "passed" && retries > 0,
     });
     if status != "passed" && !case.message.is_empty() {
         test["message"] = json!(format!("{}: {}", case.reason, case.message));

@@ -345,7 +345,7 @@ pub struct Report {
     pub tolerated_failures: Vec<FailureGroup>,
     /// Steps that have failed or were retried.
     pub steps: Vec<StepReport>,
-    /// Faults of the spec that were never injected, so the run has not tested them.
+    /// Faults of the spec that were not injected in any section that still has a record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_faults: Vec<MissingFault>,
     /// Significant correlations of failures with the hour, the roles, injections and nodes.

@@ -32,7 +32,7 @@ pub(super) fn group_failures(run: &RunRecords) -> Vec<FailureGroup> {
     groups
 }
 
-/// Groups the failures that did not fail their section: attempts before a successful retry, and steps with `continueOnFailure`.
+/// Groups the failures that did not fail their section: attempts before a successful or stopped retry, and steps with `continueOnFailure`.
 pub(super) fn group_tolerated_failures(run: &RunRecords) -> Vec<FailureGroup> {
     let mut found = Vec::new();
     for record in run.sections() {
@@ -59,7 +59,7 @@ fn tolerated_failures(record: &CycleRecord, phase: &str, step: &StepRecord) -> V
             add_step(&mut failure, step);
             vec![failure]
         }
-        (StepState::Succeeded, _) => failed_attempts(step)
+        (StepState::Succeeded | StepState::Stopped, _) => failed_attempts(step)
             .map(|attempt| FailureGroup {
                 reason: attempt.reason.clone(),
                 message: attempt.message.clone(),
@@ -191,7 +191,7 @@ pub(super) fn unreliable_steps(run: &RunRecords) -> Vec<StepReport> {
                 let report = steps.entry((&phase.name, &step.name)).or_default();
                 report.ended += usize::from(failed || succeeded);
                 report.failed += usize::from(failed);
-                report.retried += usize::from(succeeded && step.attempts > 1);
+                report.retried += usize::from(succeeded && failed_attempts(step).next().is_some());
                 report.intermittent |= succeeded && report.failed > 0;
             }
         }

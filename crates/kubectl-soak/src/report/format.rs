@@ -91,10 +91,14 @@ pub fn success_summary(report: &Report) -> String {
 /// Returns a warning for each fault that was never injected.
 pub fn missing_faults(report: &Report) -> impl Iterator<Item = String> + '_ {
     let is_complete = usize::try_from(report.cycles.completed).is_ok_and(|completed| completed <= report.stored);
-    let records = if is_complete { "" } else { " in the stored cycles" };
+    let problem = if is_complete {
+        "was never injected, so the run has not tested it"
+    } else {
+        "was not injected in the cycles that still have a record"
+    };
     report.missing_faults.iter().map(move |MissingFault { phase, step, cause }| {
         let cause = if cause.is_empty() { ".".to_owned() } else { format!(": {cause}") };
-        format!("Warning: the fault {phase}/{step} was never injected{records}, so the run has not tested it{cause}")
+        format!("Warning: the fault {phase}/{step} {problem}{cause}")
     })
 }
 

@@ -143,7 +143,11 @@ pub fn partial_summary(run: &RunRecords, status: &SoakRunStatus) -> SummaryRecor
 
 fn verdict(run: &RunRecords) -> Verdict {
     run.summary.as_ref().map_or_else(
-        || Verdict { phase: RunPhase::Running, reason: "Running".into(), message: "The run has not finished".into() },
+        || Verdict {
+            phase: RunPhase::Running,
+            reason: "Running".into(),
+            message: "The run attempt has not finished, or its summary was deleted".into(),
+        },
         |summary| summary.verdict.clone(),
     )
 }

@@ -179,6 +179,15 @@ fn shares_are_omitted_if_records_are_missing() {
 }
 
 #[test]
+fn step_that_only_its_phase_repeated_is_not_flaky() {
+    let mut records = run("tonight", SampleOptions { cycles: 1, ..SampleOptions::default() });
+    records.cycles[0].phases[0].steps[0].attempts = 2;
+    let report = create_report(&records, None);
+    assert!(report.steps.is_empty(), "{:?}", report.steps);
+    assert!(!file(&render_files(&report, &records, None).unwrap(), "ctrf.json").contains(r#""flaky":true"#));
+}
+
+#[test]
 fn correlation_with_injections_is_reported() {
     let shape = SampleOptions { cycles: 60, fail_every: 3, ..SampleOptions::default() };
     let (report, _, files) = render_sample(shape, None);
@@ -211,6 +220,9 @@ fn fault_that_was_never_injected_is_reported() {
     }
     assert!(is_reported(&records));
     assert!(!create_report(&records, None).correlations.iter().any(|it| it.on == "injection"));
+    records.cycles.remove(0);
+    let warnings: Vec<String> = super::format::missing_faults(&create_report(&records, None)).collect();
+    assert!(warnings[0].contains("in the cycles that still have a record"), "{warnings:?}");
 }
 
 #[test]
