@@ -15,7 +15,7 @@ use super::{
     injection_failure, object_client, object_ref, resource, reverted_if_injected,
 };
 use soak_api::{
-    failureinjection::{HelperTask, JournalEntry, ObjectRef, RevertAction},
+    failureinjection::{EntryState, HelperTask, JournalEntry, ObjectRef, RevertAction},
     names::reason,
 };
 use soak_net::{
@@ -309,21 +309,26 @@ fn injection_state(pod: &Pod, now: DateTime<Utc>) -> EntryObservation {
     }
 }
 
-/// Returns whether another client has ended the fault of a helper, and how it ended. Returns `None` while the fault exists, and also after
-/// its duration: the helper measures the duration itself, so it can exit shortly before the deadline.
-fn find_early_end(pod: Option<&Pod>, helper: &str, target: &str) -> Option<(bool, String)> {
+/// Returns how the fault of a helper ended early. Returns `None` while the fault exists, and also after its duration: the helper measures
+/// the duration itself, so it can exit shortly before the deadline.
+fn find_early_end(pod: Option<&Pod>, helper: &str, target: &str) -> Option<EntryObservation> {
+    let ended = |by_client: bool, message: String| Some(EntryObservation::Ended { by_client, message });
     let exit = match pod.map(evaluate_pod) {
-        None => return Some((true, format!("{helper} was deleted"))),
+        None => return ended(true, format!("{helper} was deleted")),
         Some(HelperPodState::Active | HelperPodState::Pending { .. }) => return None,
         Some(HelperPodState::Exited(exit)) => exit,
     };
     match exit {
         HelperExit::Succeeded => None,
-        HelperExit::Interrupted => Some((true, format!("another client removed the fault or stopped {helper}"))),
+        HelperExit::Interrupted => ended(true, format!("another client removed the fault or stopped {helper}")),
         HelperExit::TargetLost | HelperExit::TargetMissing => {
-            Some((false, format!("the container in {target} was restarted")))
+            ended(false, format!("the container in {target} was restarted"))
         }
-        HelperExit::NotStarted(_) | HelperExit::Unknown(_) => Some((true, format!("{helper} has terminated"))),
+        HelperExit::Unknown(_) => ended(true, format!("{helper} has terminated")),
+        // The readiness probe succeeded while the fault was partly injected, and the helper then failed.
+        HelperExit::NotStarted(message) => {
+            Some(EntryObservation::Failed { reason: reason::INFRASTRUCTURE_ERROR.into(), message })
+        }
     }
 }
 
@@ -332,10 +337,10 @@ pub(super) async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry, task: &H
     let settings = ctx.settings.node_helper.as_ref().filter(|it| it.namespace == task.pod.namespace)?;
     let target = helper_client(ctx, settings, &task.pod.name).await.ok()?;
     let pod = find_helper_pod(ctx, &target).await.ok()?;
-    let (by_client, message) = find_early_end(pod.as_ref(), &target.display_name(), &entry.target.title())?;
+    let end = find_early_end(pod.as_ref(), &target.display_name(), &entry.target.title())?;
     Some(match describe_missing_target(ctx, entry).await {
         Some(message) => EntryObservation::Ended { by_client: false, message },
-        None => EntryObservation::Ended { by_client, message },
+        None => end,
     })
 }
 
@@ -392,6 +397,10 @@ async fn try_revert(
         }
         Some((_, HelperPodState::Exited(HelperExit::Succeeded | HelperExit::Interrupted))) => {
             EntryObservation::Reverted { message: String::new() }
+        }
+        // Only this result tells the engine that an unconfirmed fault was active.
+        Some((_, HelperPodState::Exited(HelperExit::TargetLost))) if entry.state == EntryState::Planned => {
+            EntryObservation::Reverted { message: "the processes no longer exist".into() }
         }
         Some((_, HelperPodState::Exited(HelperExit::TargetLost | HelperExit::TargetMissing))) => {
             EntryObservation::TargetDeleted { message: "the processes no longer exist".into() }
@@ -509,8 +518,12 @@ mod tests {
 
     #[test]
     fn exit_code_shows_whether_client_ended_fault() {
-        let by_client = |pod: Option<&Pod>| find_early_end(pod, "", "").map(|(by_client, _)| by_client);
-        for (code, expected) in [(0, None), (3, Some(false)), (5, Some(true)), (6, Some(false)), (137, Some(true))] {
+        let by_client = |pod: Option<&Pod>| {
+            find_early_end(pod, "", "").map(|end| matches!(end, EntryObservation::Ended { by_client: true, .. }))
+        };
+        for (code, expected) in
+            [(0, None), (3, Some(false)), (4, Some(false)), (5, Some(true)), (6, Some(false)), (137, Some(true))]
+        {
             assert_eq!(by_client(Some(&exited(code, CREATED))), expected, "{code}");
         }
         assert_eq!(by_client(None), Some(true));

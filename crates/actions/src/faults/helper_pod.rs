@@ -146,7 +146,8 @@ pub(super) enum HelperPodState {
     Exited(HelperExit),
 }
 
-/// Returns the time at which a helper injected its fault. The readiness of its pod shows the fault some seconds later.
+/// Returns the time at which a helper injected its fault. Uses the start of the container, because the pod becomes ready a few seconds
+/// later.
 pub(super) fn injected_at(pod: &Pod, now: DateTime<Utc>) -> DateTime<Utc> {
     let container = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten()).next();
     let started = container.and_then(|it| it.state.as_ref()).and_then(|state| match &state.running {

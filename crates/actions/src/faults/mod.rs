@@ -320,10 +320,10 @@ pub(crate) fn injected(message: impl Into<String>) -> EntryObservation {
     EntryObservation::Injected { at: clock::now(), message: message.into() }
 }
 
-/// Returns the result of a revert that can't tell whether the fault was active. Only the journal can show that.
+/// Returns `Reverted` if the journal shows that the fault was injected, and `NotInjected` otherwise.
 fn reverted_if_injected(entry: &JournalEntry, message: &str) -> EntryObservation {
     if entry.state == EntryState::Planned {
-        return not_started("the injection ended before the fault was active");
+        return not_started("the injection ended before the fault was confirmed");
     }
     EntryObservation::Reverted { message: message.into() }
 }

@@ -22,7 +22,7 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Entr
 /// Returns how the fault ended, or `None` while the object does not exist.
 pub(super) async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<EntryObservation> {
     let object = ctx.resolve(&entry.target).await.ok()?.get().await.ok()??;
-    // An owner that replaces its object does not revert the fault; this is part of the recovery.
+    // If an owner creates the object again, this counts as recovery, not as a revert by another client.
     let by_client = object.owner_references().is_empty();
     let message = format!("{} was created again", entry.target.title());
     (uid(&object) != entry.target.uid && !is_created_by_injection(&object))

@@ -86,7 +86,8 @@ fn not_started(message: &str) -> ExitStatus {
     ExitStatus::NotStarted
 }
 
-/// Waits until the fault must be reverted. Returns the exit status after a successful revert, and the reason.
+/// Waits until the fault must be reverted. Returns the exit status to use if the revert succeeds, and a message that says why the fault
+/// ends.
 async fn wait_for_end(
     helper: &NodeHelper,
     task: &NodeTask<'_>,

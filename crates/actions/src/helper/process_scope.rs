@@ -1,6 +1,6 @@
 //! Finds the processes of a container or a pod in `/proc/PID/cgroup`.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, str::FromStr};
 
 /// Part of a node's processes, identified by the name of a cgroup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,9 +66,19 @@ pub(super) fn is_in_scope(proc: &Path, pid: u32, scope: ProcessScope<'_>) -> boo
 
 /// Returns the state of a process (`R`, `S`, `T`, …), or `None` if it has exited.
 pub(super) fn process_state(proc: &Path, pid: u32) -> Option<char> {
+    stat_field(proc, pid, 0)
+}
+
+/// Returns the parent of a process, or `None` if the process has exited.
+pub(super) fn parent_process(proc: &Path, pid: u32) -> Option<u32> {
+    stat_field(proc, pid, 1)
+}
+
+/// Returns a field of `/proc/PID/stat`. The index 0 is the first field after the process name.
+fn stat_field<T: FromStr>(proc: &Path, pid: u32, index: usize) -> Option<T> {
     let text = soak_api::limits::text(fs::read(proc.join(pid.to_string()).join("stat")).ok()?);
-    // The process name before the state is in parentheses and can contain any character.
-    text.rsplit_once(')')?.1.trim_start().chars().next()
+    // The process name is in parentheses and can contain any character.
+    text.rsplit_once(')')?.1.split_whitespace().nth(index)?.parse().ok()
 }
 
 #[cfg(test)]

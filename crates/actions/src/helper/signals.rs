@@ -8,7 +8,7 @@ use std::{
 
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
-use super::process_scope::{ProcessScope, is_in_scope, list_processes, process_state};
+use super::process_scope::{ProcessScope, is_in_scope, list_processes, parent_process, process_state};
 
 /// Maximum time for processes to stop or resume. A process that waits for a disk does not handle signals.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -99,7 +99,10 @@ fn signal_until(proc: &Path, scope: ProcessScope<'_>, signal: Signal, is_done: f
                 remaining.len()
             )));
         }
-        for pid in remaining {
+        // Parents stop first. A process that starts a program with `vfork` can't stop while its child is stopped.
+        let waits_for_parent =
+            |pid: u32| signal == Signal::STOP && parent_process(proc, pid).is_some_and(|it| remaining.contains(&it));
+        for pid in remaining.iter().copied().filter(|pid| !waits_for_parent(*pid)) {
             signal_process(proc, pid, scope, signal)?;
         }
         std::thread::sleep(RETRY_INTERVAL);

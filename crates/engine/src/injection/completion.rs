@@ -194,7 +194,14 @@ impl InjectionMachine<'_> {
     fn has_missed_start_or_end(&self) -> bool {
         let (status, Some(interrupted_at)) = (&self.status, self.observations.interrupted_at) else { return false };
         let periods = [status.journaled_at.zip(status.injected_at), status.deadline.zip(status.reverted_at)];
-        periods.into_iter().flatten().any(|(due, done)| due + MAX_CHECK_GAP < interrupted_at && interrupted_at <= done)
+        let is_delayed = |(due, done): (DateTime<Utc>, DateTime<Utc>)| {
+            due + MAX_CHECK_GAP < interrupted_at && interrupted_at <= done
+        };
+        // If the target disappeared during the interruption, the time at which the fault ended is unknown.
+        let has_lost_target = status.journal.iter().any(|entry| entry.state != EntryState::Reverted)
+            && status.revert_started_at.is_some_and(|at| at <= interrupted_at + MAX_CHECK_GAP);
+        let until_loss = status.injected_at.zip(status.reverted_at).filter(|_| has_lost_target);
+        periods.into_iter().chain([until_loss]).flatten().any(is_delayed)
     }
 
     /// Returns whether the system has recovered while the operator could not check it.

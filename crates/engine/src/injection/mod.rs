@@ -318,10 +318,8 @@ impl InjectionMachine<'_> {
             return self.start_reverting(reason::INJECTION_TIMEOUT, Some(&message));
         }
         if !pending.is_empty() {
-            // A replacement can be ready before the target has terminated. A helper confirms its fault some seconds after its start.
-            let has_started_helper =
-                |entry: &JournalEntry| matches!(entry.revert, RevertAction::Helper(_)) && !entry.message.is_empty();
-            if terminating.is_some() || self.status.journal.iter().any(has_started_helper) {
+            // A replacement can be ready before the target has terminated.
+            if terminating.is_some() {
                 self.check_effect();
             }
             self.effects.extend(pending.into_iter().map(InjectionEffect::Inject));
@@ -625,7 +623,8 @@ fn lasts(revert: &RevertAction) -> bool {
 /// Returns whether the result of a revert shows that the fault was active.
 fn proves_injection(revert: &RevertAction, result: EntryState) -> bool {
     match revert {
-        // A created object may never have become active. Without a revert, the observation has the time of the injection.
+        // A created object may never have become active. If a fault has nothing to revert, its observation already contains the time at
+        // which it was injected.
         RevertAction::Created(_) | RevertAction::Nothing => false,
         RevertAction::Restore { .. } => matches!(result, EntryState::Reverted | EntryState::Superseded),
         RevertAction::Fields { .. } | RevertAction::Helper(_) | RevertAction::Toxic(_) => {

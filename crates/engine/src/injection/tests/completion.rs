@@ -498,7 +498,7 @@ fn late_effect_of_pod_deletion_does_not_extend_recovery() {
 }
 
 #[test]
-fn fault_that_only_its_revert_finds_counts_as_injected() {
+fn unconfirmed_fault_counts_as_injected_if_revert_finds_it() {
     let reverted = EntryObservation::Reverted { message: String::new() };
     let modified = EntryObservation::TargetModified { message: String::new() };
     let fields = RevertAction::Fields { subresource: String::new(), fields: Vec::new() };
@@ -522,17 +522,16 @@ fn fault_that_only_its_revert_finds_counts_as_injected() {
 }
 
 #[test]
-fn effect_is_checked_while_helper_starts() {
-    let mut world = World::new(&json!({"duration": "4s", "effect": recovery()}));
-    let revert = RevertAction::Helper(soak_api::failureinjection::HelperTask::default());
-    world.injection.status = Some(soak_api::FailureInjectionStatus {
-        phase: InjectionPhase::Injecting,
-        journal: vec![soak_api::failureinjection::JournalEntry { revert, ..Default::default() }],
-        journaled_at: Some(world.now),
-        ..Default::default()
-    });
-    world.injection.metadata.finalizers = Some(vec![soak_api::names::FINALIZER.into()]);
-    assert!(!world.decide(&InjectionObservations::default()).effects.contains(&InjectionEffect::CheckEffect));
-    let starting = entry(EntryObservation::Retrying { message: "the helper is starting".into() });
-    assert!(world.decide(&starting).effects.contains(&InjectionEffect::CheckEffect));
+fn target_that_disappeared_while_operator_was_down_has_no_time_to_recover() {
+    for was_down in [false, true] {
+        let mut world = World::new(&json!({"duration": "10m"}));
+        world.settle();
+        world.now += TimeDelta::seconds(30);
+        let interrupted_at = was_down.then_some(world.now);
+        let ended = EntryObservation::Ended { by_client: false, message: String::new() };
+        world.injection.status = Some(world.decide(&InjectionObservations { interrupted_at, ..entry(ended) }).status);
+        let deleted = EntryObservation::TargetDeleted { message: String::new() };
+        let status = world.decide(&InjectionObservations { interrupted_at, ..entry(deleted) }).status;
+        assert_eq!((status.phase, status.time_to_recover_seconds.is_none()), (InjectionPhase::Recovered, was_down));
+    }
 }
