@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, SubsecRound, Utc};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use parking_lot::Mutex;
 
@@ -135,9 +135,9 @@ pub struct CachedObservations {
 }
 
 impl RunCache {
-    /// Returns the time at which this process began to observe the run.
+    /// Returns the time at which this process began to observe the run, with the same precision as the times in the status.
     pub fn observed_since(&self) -> DateTime<Utc> {
-        *self.inner.lock().observed_since.get_or_insert_with(clock::now)
+        *self.inner.lock().observed_since.get_or_insert_with(|| clock::now().trunc_subsecs(3))
     }
 
     /// Returns the run as the operator wrote it last, unless the watch has returned a newer version.
