@@ -456,6 +456,20 @@ async fn apply_does_not_change_which_run_deletes_object() {
 }
 
 #[tokio::test]
+async fn resource_step_does_not_replace_object_that_must_never_be_deleted() {
+    let namespace = namespace().await;
+    let _operator = Operator::start(&namespace);
+    let manifest = map("kept", &json!({"v": "cycle ${cycle.number}"}));
+    let resource = json!({"manifest": manifest, "successCondition": "true", "deleteAfter": "Never"});
+    let phases = json!([phase("work", json!([{"name": "create", "resource": resource}]))]);
+    namespace.create_run("twice", json!({"cycles": 2, "phases": phases})).await;
+    let status = namespace.wait_until_finished("twice").await.status.unwrap();
+    assert!(status.message.contains("AlreadyExists"), "{}", status.message);
+    assert_eq!(data(&namespace, "kept").await, Some(json!({"v": "cycle 1"})));
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn background_step_fails_if_its_object_is_deleted_just_before_phase_ends() {
     let namespace = namespace().await;
     let _operator = Operator::start(&namespace);

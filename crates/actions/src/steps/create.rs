@@ -137,10 +137,13 @@ pub(super) async fn confirm_absent(
         }
         Ok(found) => {
             if handle.is_some_and(StepHandle::existed) && ctx.stop_requested_at.is_none() {
-                return StepObservation::Finished(StepResult::failed(
-                    reason::DELETED,
-                    format!("{} was deleted by another client", target.display_name()),
-                ));
+                let change = if found.is_some() {
+                    "was replaced, or has lost the labels of the run"
+                } else {
+                    "was deleted by another client"
+                };
+                let message = format!("{} {change}", target.display_name());
+                return StepObservation::Finished(StepResult::failed(reason::DELETED, message));
             }
             match found {
                 Some(_) => StepObservation::Finished(already_exists(target)),

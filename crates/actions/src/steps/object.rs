@@ -164,6 +164,18 @@ pub(super) fn evaluate_conditions(
     if let Some(message) = results.find_map(|holds| explain_missing_output(holds.as_ref().err()?, &scope)) {
         return StepObservation::Finished(StepResult::failed(reason::INVALID_EXPRESSION, message));
     }
+    // Other errors can be temporary, such as an index into a list that is still empty. Such an error fails the step only if
+    // `successCondition` is true or unset.
+    if let Some((_, Err(error))) = &failed
+        && !error.is_missing()
+        && !object.is_null()
+        && succeeded.as_ref().is_none_or(|(_, holds)| *holds == Ok(true))
+    {
+        return StepObservation::Finished(StepResult::failed(
+            reason::INVALID_EXPRESSION,
+            format!("failureCondition: {error}"),
+        ));
+    }
     let Some((success, holds)) = succeeded else { return StepObservation::Running { since, message: String::new() } };
     let observation = match holds {
         Ok(true) => StepObservation::Finished(outputs::finish(ctx, &scope)),

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::{
     StepKind,
+    apply::is_tracked,
     apply::{add_metadata, prepare},
     context::{StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
     create::{self, ObjectOwner, object_owner},
@@ -58,6 +59,13 @@ async fn delete_previous_object(ctx: &StepContext<'_>, target: &ObjectClient) ->
     for _ in 0..DELETION_CHECKS.0 {
         match target.get().await {
             Ok(Some(object)) if object_owner(ctx, &object) == ObjectOwner::ThisRun => {
+                if !is_tracked(&object) {
+                    let message = format!(
+                        "{} already exists and has `deleteAfter: Never`; remove metadata.name, so that each attempt generates a name",
+                        target.display_name()
+                    );
+                    return Err(StepResult::failed(reason::ALREADY_EXISTS, message));
+                }
                 target.delete_by_uid(uid(&object), None).await.map_err(|failure| failed_request(&failure))?;
             }
             Ok(_) => return Ok(()),

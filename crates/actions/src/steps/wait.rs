@@ -79,6 +79,24 @@ mod tests {
     use crate::steps::{begin, observe};
 
     #[tokio::test]
+    async fn failure_condition_with_error_prevents_success() {
+        let step = json!({"wait": {
+            "objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"},
+            "successCondition": "object.data.done == 'yes'", "failureCondition": "object.data.errors > 0",
+        }});
+        let test = async |ctx: &StepContext<'_>| {
+            let reason = |data| match evaluate_conditions(ctx, json!({"data": data}), None) {
+                StepObservation::Finished(result) => Some(result.failure.unwrap_or_default().reason),
+                _ => None,
+            };
+            assert_eq!(reason(json!({"done": "no", "errors": "7"})), None);
+            assert_eq!(reason(json!({"done": "yes", "errors": "7"})).unwrap(), "InvalidExpression");
+            assert_eq!(reason(json!({"done": "yes"})).unwrap(), "", "a missing field is not an error");
+        };
+        with_step(step, |_, _| None, test).await;
+    }
+
+    #[tokio::test]
     async fn start_does_not_copy_watched_object() {
         let mut responses = std::collections::HashMap::new();
         responses.insert(

@@ -7,7 +7,8 @@ use super::{FaultLifetime, FaultSpec};
 
 const QUANTITY: &str = "^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$";
 
-/// Fault that uses CPU, memory or disk on the node of a pod. A pod in the namespace of the target does this. If the operator is down, the
+/// Fault that uses CPU, memory or disk on the node of a pod. A separate pod in the namespace of the target generates the load. If the
+/// operator is down, the
 /// pod terminates by itself up to a minute after the duration.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]

@@ -204,8 +204,9 @@ fn check_redirect(attempt: redirect::Attempt<'_>, networks: &Networks) -> redire
     let same_host = attempt.previous().last().is_some_and(|from| from.host_str() == attempt.url().host_str());
     match networks.check_host(attempt.url().host_str().unwrap_or_default()) {
         Err(refused) => attempt.error(refused),
-        Ok(()) if same_host && attempt.previous().len() <= MAX_REDIRECTS => attempt.follow(),
-        Ok(()) => attempt.stop(),
+        Ok(()) if !same_host => attempt.stop(),
+        Ok(()) if attempt.previous().len() <= MAX_REDIRECTS => attempt.follow(),
+        Ok(()) => attempt.error(format!("more than {MAX_REDIRECTS} redirects")),
     }
 }
 

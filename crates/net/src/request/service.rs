@@ -86,7 +86,11 @@ impl ServiceRequest {
             let (parts, body) = client.send(request).await?.into_parts();
             match self.redirected_path(&path, &parts) {
                 Some(next) if redirects < MAX_REDIRECTS => (path, redirects) = (next, redirects + 1),
-                _ => break http::Response::from_parts(parts, body),
+                Some(_) => {
+                    let message = format!("Service {}: more than {MAX_REDIRECTS} redirects", self.title);
+                    return Ok(Err(RequestFailure { reason: reason::REQUEST_FAILED, message, transient: true }));
+                }
+                None => break http::Response::from_parts(parts, body),
             }
         };
         let interrupted = |error: kube::Error| RequestFailure {
@@ -222,7 +226,7 @@ mod tests {
             assert_eq!(requests.len(), 1, "a POST request is not repeated");
         }
         let (result, requests) = send("GET", json!({"name": "shop", "port": 80}), |_| (302, "", Value::Null)).await;
-        assert_eq!((result.unwrap().unwrap()["status"].clone(), requests.len()), (json!(302), MAX_REDIRECTS + 1));
+        assert_eq!((result.unwrap().unwrap_err().reason, requests.len()), (reason::REQUEST_FAILED, MAX_REDIRECTS + 1));
     }
 
     #[tokio::test(start_paused = true)]

@@ -66,6 +66,14 @@ async fn redirect_to_other_host_is_not_followed() {
 }
 
 #[tokio::test]
+async fn endless_redirects_fail_request() {
+    let (url, _) =
+        server("HTTP/1.1 302 Found\r\nLocation: /\r\nConnection: close\r\nContent-Length: 0\r\n\r\n".into()).await;
+    let failure = send(&parsed(&url, "GET"), &Networks::allow_all()).await.unwrap_err();
+    assert!(failure.message.ends_with("more than 5 redirects"), "{failure:?}");
+}
+
+#[tokio::test]
 async fn post_without_response_is_not_repeated() {
     let (url, count) = server(String::new()).await;
     let failure = send(&parsed(&url, "POST"), &Networks::allow_all()).await.unwrap_err();

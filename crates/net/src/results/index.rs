@@ -45,8 +45,8 @@ impl ObjectStoreClient {
         self.write_file(run, INDEX_FILE, text).await
     }
 
-    /// Returns the digests of the records of an attempt by file name. The map is empty if the index is missing or invalid, or can never be
-    /// read.
+    /// Returns the digests of the records of an attempt by file name. The map is empty if the index is missing or invalid, or if the store
+    /// returns a permanent error.
     pub(super) async fn indexed_digests(&self, run: &RunRef) -> Result<BTreeMap<String, String>, StoreError> {
         let content = match self.read_file(run, INDEX_FILE).await {
             Err(StoreError::Permanent(_)) => None,

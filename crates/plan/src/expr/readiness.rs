@@ -43,11 +43,14 @@ pub(super) fn is_ready(object: &Value) -> bool {
             let desired = count("desiredNumberScheduled");
             count("numberAvailable") >= desired && (on_delete || count("updatedNumberScheduled") >= desired)
         }
-        ("apps", "ReplicaSet") => all(&["replicas", "availableReplicas"]),
+        ("apps", "ReplicaSet") | ("", "ReplicationController") => all(&["replicas", "availableReplicas"]),
         ("batch", "Job") => holds("Complete"),
         ("", "Pod") => status["phase"] == "Succeeded" || holds("Ready"),
         ("", "PersistentVolumeClaim") => status["phase"] == "Bound",
         ("apiextensions.k8s.io", "CustomResourceDefinition") => holds("Established"),
+        ("apiregistration.k8s.io", "APIService") => holds("Available"),
+        ("gateway.networking.k8s.io", "Gateway") => holds("Programmed"),
+        ("snapshot.storage.k8s.io", "VolumeSnapshot") => status["readyToUse"] == true,
         _ => match condition("Ready") {
             Some(ready) => {
                 let is_current = ready["observedGeneration"].as_i64().is_none_or(|observed| observed >= generation);
@@ -108,6 +111,19 @@ mod tests {
         );
         let empty = object("apps/v1", "Deployment", json!({"replicas": 0}), json!({"observedGeneration": 2}));
         assert!(is_ready(&empty), "a Deployment that is scaled to zero has nothing to wait for");
+    }
+
+    #[test]
+    fn kinds_without_ready_condition_need_their_own_status() {
+        let condition = |type_: &str| json!({"conditions": [{"type": type_, "status": "True"}]});
+        for (api_version, kind, status) in [
+            ("v1", "ReplicationController", json!({"replicas": 1, "availableReplicas": 1})),
+            ("apiregistration.k8s.io/v1", "APIService", condition("Available")),
+            ("gateway.networking.k8s.io/v1", "Gateway", condition("Programmed")),
+            ("snapshot.storage.k8s.io/v1", "VolumeSnapshot", json!({"readyToUse": true})),
+        ] {
+            check(&object(api_version, kind, json!({}), status), &[("/status", json!({}), false)]);
+        }
     }
 
     #[test]
