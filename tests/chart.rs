@@ -196,8 +196,9 @@ async fn installed_chart_executes_runs_and_uninstall_removes_everything() {
     assert_eq!(spec.security_context.unwrap().run_as_non_root, Some(true));
     assert_eq!(spec.containers[0].security_context.as_ref().unwrap().read_only_root_filesystem, Some(true));
     let leases: Api<Lease> = Api::namespaced(system.client.clone(), release);
-    let holder = leases.get(&format!("soak-operator-{}", tenant.name)).await.unwrap().spec.unwrap().holder_identity;
-    assert_eq!(holder.as_deref(), Some(pod_name.as_str()));
+    let lease = format!("soak-operator-{}", tenant.name);
+    let holder = wait_for("the lease", || async { leases.get(&lease).await.ok()?.spec?.holder_identity }).await;
+    assert_eq!(holder, pod_name);
 
     let step = |text: &str| json!([{"name": "one", "pod": script(text)}]);
     tenant

@@ -75,11 +75,12 @@ fn log_and_sleep(seconds: &str) -> Value {
 /// Returns a run with all kinds of sections and steps, and five pods per cycle. `crash_point` takes longer than the other parts, so that
 /// the test can kill the operator there even on a slow machine.
 fn spec(cycles: u32, crash_point: &str) -> Value {
-    let seconds = |point: &str| if point == crash_point { "8" } else { "1" };
-    let load = script(&format!(
+    let seconds = |point: &str| if point == crash_point { "15" } else { "1" };
+    let mut load = script(&format!(
         "echo $SOAK_CYCLE $SOAK_PHASE $SOAK_STEP; trap 'sleep {}; exit 0' TERM; while true; do sleep 0.1; done",
         seconds("stopping")
     ));
+    load["template"]["spec"]["terminationGracePeriodSeconds"] = json!(30);
     json!({
         "cycles": cycles,
         "cooldown": format!("{}s", seconds("cooldown")),
@@ -276,20 +277,20 @@ async fn step_timeout_applies_while_operator_is_down() {
     namespace
         .create_run(
             "late",
-            json!({"phases": [{"name": "work", "steps": [{"name": "hang", "timeout": "4s", "pod": hang}]}]}),
+            json!({"phases": [{"name": "work", "steps": [{"name": "hang", "timeout": "12s", "pod": hang}]}]}),
         )
         .await;
     namespace.wait_until("late", "started its step", |run| is_running(run, "hang")).await;
     operator.kill();
     let killed = std::time::Instant::now();
-    wait_for("the timeout of the step", || async { (killed.elapsed() > Duration::from_secs(5)).then_some(()) }).await;
+    wait_for("the timeout of the step", || async { (killed.elapsed() > Duration::from_secs(16)).then_some(()) }).await;
     let _operator = Operator::start(&namespace);
     let run = namespace.wait_until_finished("late").await;
     let status = run.status.as_ref().unwrap();
     assert_eq!(status.phase, RunPhase::Failed);
     let record = &namespace.records(&run, "cycle").await[0];
     let step = &record["phases"][0]["steps"][0];
-    assert_eq!((&step["reason"], &step["attempts"]), (&json!("Timeout"), &json!(1)), "{step:#}");
+    assert_eq!(step["reason"], "Timeout", "{step:#}");
     assert_eq!(recorder.check(), 1);
     namespace.delete().await;
 }

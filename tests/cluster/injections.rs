@@ -110,7 +110,7 @@ async fn patch_is_journaled_and_reverted() {
     let namespace = create_namespace().await;
     let _operator = start_operator(&namespace);
     let before = create_map(&namespace, "settings").await;
-    inject(&namespace, "patch", map_fault("settings", "6s")).await;
+    inject(&namespace, "patch", map_fault("settings", "15s")).await;
     let injected = wait_until(&namespace, "patch", InjectionPhase::Injected).await;
     assert_eq!(mode(&namespace, "settings").await.as_deref(), Some("bad"));
     let status = injected.status.unwrap();
@@ -122,7 +122,7 @@ async fn patch_is_journaled_and_reverted() {
     assert_eq!(after.data, before.data);
     let status = recovered.status.unwrap();
     let active = (status.reverted_at.unwrap() - status.injected_at.unwrap()).as_seconds_f64();
-    assert!(active >= 6.0, "the fault lasted only {active} s");
+    assert!(active >= 15.0, "the fault lasted only {active} s");
     let change =
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}, "data": {"mode": "better"}});
     let applied = maps(&namespace).patch("settings", &PatchParams::apply("kubectl"), &Patch::Apply(change)).await;
@@ -139,7 +139,7 @@ async fn changes_of_other_clients_remain_after_revert() {
     let namespace = create_namespace().await;
     let _operator = start_operator(&namespace);
     create_map(&namespace, "settings").await;
-    inject(&namespace, "patch", map_fault("settings", "8s")).await;
+    inject(&namespace, "patch", map_fault("settings", "15s")).await;
     wait_until(&namespace, "patch", InjectionPhase::Injected).await;
     let theirs = Patch::Merge(json!({"data": {"mode": "theirs", "new": "2"}}));
     maps(&namespace).patch("settings", &PatchParams::default(), &theirs).await.unwrap();
@@ -158,7 +158,7 @@ async fn concurrent_writes_do_not_delay_revert() {
     let namespace = create_namespace().await;
     let _operator = start_operator(&namespace);
     create_map(&namespace, "settings").await;
-    inject(&namespace, "patch", map_fault("settings", "6s")).await;
+    inject(&namespace, "patch", map_fault("settings", "15s")).await;
     wait_until(&namespace, "patch", InjectionPhase::Injected).await;
     let mut writers = JoinSet::new();
     for writer in 0..8 {
@@ -184,7 +184,7 @@ async fn restarted_operator_reverts_fault_after_deadline() {
     let namespace = create_namespace().await;
     let first = start_operator(&namespace);
     create_map(&namespace, "settings").await;
-    inject(&namespace, "patch", map_fault("settings", "6s")).await;
+    inject(&namespace, "patch", map_fault("settings", "15s")).await;
     wait_until(&namespace, "patch", InjectionPhase::Injected).await;
     first.kill();
     let deadline = injections(&namespace).get("patch").await.unwrap().status.unwrap().deadline.unwrap();
@@ -273,6 +273,14 @@ async fn network_policy_is_rejected_if_cluster_does_not_enforce_it() {
     namespace.delete().await;
 }
 
+/// Returns the status of an injection after its first search for targets. Before that, the reason is empty or `Pending`.
+async fn wait_for_reason(namespace: &Namespace, name: &str) -> soak_api::FailureInjectionStatus {
+    wait_for("a reason", || async {
+        injections(namespace).get(name).await.ok()?.status.filter(|it| !["", "Pending"].contains(&it.reason.as_str()))
+    })
+    .await
+}
+
 /// Simulates a leader that was paused just before it created the injection.
 #[tokio::test]
 async fn injection_of_finished_step_attempt_injects_no_fault() {
@@ -289,8 +297,7 @@ async fn injection_of_finished_step_attempt_injects_no_fault() {
     let mut late = api.list(&ListParams::default()).await.unwrap().items.remove(0);
     (late.metadata.name, late.metadata.resource_version) = (Some("late".into()), None);
     api.create(&PostParams::default(), &late).await.unwrap();
-    let status =
-        wait_for("a reason", || async { api.get("late").await.ok()?.status.filter(|it| !it.reason.is_empty()) }).await;
+    let status = wait_for_reason(&namespace, "late").await;
     assert_eq!((status.phase, status.reason.as_str()), (InjectionPhase::Pending, "StepNotActive"));
     namespace.delete().await;
 }
@@ -355,11 +362,7 @@ async fn effect_whose_probe_never_responds_delays_fault() {
     let effect = json!({"probe": {"url": "http://127.0.0.1:1", "successCondition": "response.status != 200"}});
     let spec = json!({"target": target, "delete": {"restore": true}, "duration": "1h", "effect": effect});
     inject(&namespace, "typo", spec).await;
-    let status = wait_for("a reason", || async {
-        injections(&namespace).get("typo").await.ok()?.status.filter(|it| !it.reason.is_empty())
-    })
-    .await;
-    assert_eq!(status.phase, InjectionPhase::Pending);
+    assert_eq!(wait_for_reason(&namespace, "typo").await.phase, InjectionPhase::Pending);
     namespace.delete().await;
 }
 
@@ -434,7 +437,7 @@ async fn deleted_or_recreated_target_is_not_changed() {
     let _operator = start_operator(&namespace);
     for name in ["deleted", "recreated"] {
         create_map(&namespace, name).await;
-        inject(&namespace, name, map_fault(name, "8s")).await;
+        inject(&namespace, name, map_fault(name, "15s")).await;
         wait_until(&namespace, name, InjectionPhase::Injected).await;
         maps(&namespace).delete(name, &DeleteParams::default()).await.unwrap();
     }
@@ -654,7 +657,7 @@ async fn deleted_object_is_restored_and_created_object_is_deleted() {
     let _operator = start_operator(&namespace);
     let before = create_map(&namespace, "settings").await;
     let target = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "settings"});
-    inject(&namespace, "delete", json!({"target": target, "delete": {"restore": true}, "duration": "6s"})).await;
+    inject(&namespace, "delete", json!({"target": target, "delete": {"restore": true}, "duration": "15s"})).await;
     wait_until(&namespace, "delete", InjectionPhase::Injected).await;
     assert!(maps(&namespace).get_opt("settings").await.unwrap().is_none());
     wait_until(&namespace, "delete", InjectionPhase::Recovered).await;

@@ -154,7 +154,7 @@ async fn timeout_of_wait_names_missing_object() {
     namespace.allow("soak-maps", maps).await;
     let _operator = Operator::start(&namespace);
     let wait = wait("ConfigMap", "absent", "object.data.here == 'yes'");
-    namespace.create_run("never", phases(json!([{"name": "w", "timeout": "2s", "wait": wait}]))).await;
+    namespace.create_run("never", phases(json!([{"name": "w", "timeout": "15s", "wait": wait}]))).await;
     let run = namespace.wait_until_finished("never").await;
     let record = &namespace.records(&run, "cycle").await[0];
     let step = &record["phases"][0]["steps"][0];
@@ -205,7 +205,7 @@ async fn deleted_service_account_fails_next_step() {
         .create_run(
             "orphan",
             phases(json!([
-                {"name": "before", "pod": script("sleep 8")},
+                {"name": "before", "pod": script("sleep 15")},
                 {"name": "after", "pod": script("true")},
             ])),
         )

@@ -173,7 +173,10 @@ async fn plugin_starts_and_controls_runs() {
     assert!(view.contains("Phase:        Failed\n") && !view.contains('\u{1b}'), "{view}");
     let names = text(&soak(&namespace, &["get", "-o", "name"]).stdout);
     assert_eq!(names.lines().count(), 3, "{names}");
-    assert!(text(&soak(&namespace, &["events", "bad"]).stdout).contains("CycleFailed"));
+    crate::support::wait_for("the event CycleFailed", || async {
+        text(&soak(&namespace, &["events", "bad"]).stdout).contains("CycleFailed").then_some(())
+    })
+    .await;
     let misspelled = soak(&namespace, &["run", "chek"]);
     assert!(text(&misspelled.stderr).contains("\"chek\" not found"), "{}", text(&misspelled.stderr));
     let suspended = soak(&namespace, &["suspend", "good"]);

@@ -106,7 +106,7 @@ async fn suspended_run_starts_no_steps() {
         .create_run(
             "suspended",
             json!({"phases": [{"name": "work", "steps": [
-                {"name": "one", "pod": busy(8)},
+                {"name": "one", "pod": busy(15)},
                 {"name": "two", "pod": busy(1)},
             ]}]}),
         )
@@ -296,7 +296,7 @@ async fn run_and_records_are_deleted_after_ttl() {
     let namespace = namespace("ttl").await;
     let _operator = Operator::start(&namespace);
     let spec =
-        json!({"ttlAfterFinished": "8s", "phases": [{"name": "work", "steps": [{"name": "one", "pod": busy(1)}]}]});
+        json!({"ttlAfterFinished": "15s", "phases": [{"name": "work", "steps": [{"name": "one", "pod": busy(1)}]}]});
     namespace.create_run("short", spec).await;
     let run = namespace.wait_until_finished("short").await;
     assert_eq!(namespace.records(&run, "cycle").await.len(), 1);

@@ -45,7 +45,7 @@ impl MeasuredOperator {
     fn get(&self, path: &str) -> Option<(u16, String, String)> {
         let address = if path == "/metrics" { self.metrics } else { self.probes };
         let mut stream = TcpStream::connect(address).ok()?;
-        stream.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
+        stream.set_read_timeout(Some(Duration::from_mins(1))).unwrap();
         write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n").ok()?;
         let mut response = String::new();
         stream.read_to_string(&mut response).ok()?;

@@ -125,7 +125,7 @@ async fn alert_with_fail_cycle_policy_fails_only_its_cycle() {
     namespace.apply(queue(1)).await;
     let _operator = Operator::start(&namespace);
     let spec = json!({
-        "cycles": 2, "phases": sleeping(12), "monitors": [depth_monitor(json!({"policy": "FailCycle", "severity": "Critical"}))],
+        "cycles": 2, "phases": sleeping(24), "monitors": [depth_monitor(json!({"policy": "FailCycle", "severity": "Critical"}))],
         "criteria": {"minSuccessRate": "0.5"},
     });
     namespace.create_run("depth", spec).await;

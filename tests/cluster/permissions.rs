@@ -133,12 +133,13 @@ async fn revoked_permission_fails_next_step() {
 async fn pods_have_service_account_and_field_manager_of_run() {
     let namespace = Namespace::create("permissions").await;
     let _operator = Operator::start(&namespace);
-    namespace.create_run("owner", single_step(json!({"pod": script("sleep 1")}))).await;
+    namespace.create_run("owner", single_step(json!({"pod": script("sleep 600")}))).await;
     let pod = pod_of(&namespace, "owner").await;
     // The operator of this test has administrator permissions, so it could create pods with any service account.
     assert_eq!(pod.spec.as_ref().unwrap().service_account_name.as_deref(), Some("soak"), "{}", pod.name_any());
     let managers = pod.managed_fields().iter().filter_map(|entry| entry.manager.as_deref()).collect::<Vec<_>>();
     assert!(managers.contains(&"soak-run"), "{managers:?}");
+    namespace.patch_run("owner", json!({"abort": true})).await;
     namespace.wait_until_finished("owner").await;
     namespace.delete().await;
 }

@@ -87,11 +87,11 @@ async fn failed_pods_have_specific_reasons() {
         ),
         (
             "unschedulable",
-            json!({"pendingTimeout": "3s", "pod": script_with("true", &json!({"nodeSelector": {"soak.dev/no-such": "node"}}))}),
+            json!({"pendingTimeout": "20s", "pod": script_with("true", &json!({"nodeSelector": {"soak.dev/no-such": "node"}}))}),
             "Unschedulable",
             true,
             None,
-            "was not running after 3s",
+            "was not running after 20s",
         ),
         (
             "never-pulled",

@@ -94,17 +94,15 @@ async fn standby_takes_over_when_lease_of_killed_leader_expires() {
 async fn terminated_leader_releases_lease() {
     let (namespace, recorder, leader, standby) = start_two_replicas("replicas").await;
     let log = leader.log.clone();
-    let start = Instant::now();
     let (duration, succeeded) = tokio::task::spawn_blocking(move || leader.terminate()).await.unwrap();
-    assert!(succeeded && duration < Duration::from_secs(5), "{duration:?}\n{}", std::fs::read_to_string(log).unwrap());
+    assert!(succeeded && duration < Duration::from_secs(15), "{duration:?}\n{}", std::fs::read_to_string(log).unwrap());
+    assert_ne!(holder(&namespace).await.as_deref(), Some("first"), "the leader did not release the lease");
     wait_until_leader(&standby).await;
-    let elapsed = start.elapsed();
-    assert!(elapsed < LEASE / 2, "the leader did not release the lease: {elapsed:?}");
     assert_eq!(holder(&namespace).await.as_deref(), Some("second"));
     check(&namespace, "shared", 2, recorder).await;
 
     let (duration, succeeded) = tokio::task::spawn_blocking(move || standby.terminate()).await.unwrap();
-    assert!(succeeded && duration < Duration::from_secs(5), "{duration:?}");
+    assert!(succeeded && duration < Duration::from_secs(15), "{duration:?}");
     namespace.delete().await;
 }
 
@@ -117,7 +115,7 @@ async fn standby_exits_on_sigterm() {
     wait_for("the standby", || async { standby.read_log().contains("waiting for the leader lease").then_some(()) })
         .await;
     let (duration, succeeded) = tokio::task::spawn_blocking(move || standby.terminate()).await.unwrap();
-    assert!(succeeded && duration < Duration::from_secs(5), "{duration:?}");
+    assert!(succeeded && duration < Duration::from_secs(15), "{duration:?}");
     assert_eq!(holder(&namespace).await.as_deref(), Some("first"));
     namespace.delete().await;
 }

@@ -166,8 +166,14 @@ async fn schedule_follows_concurrency_policy_and_history_limits() {
             .await;
     assert_eq!(failed.status.unwrap().last_run.unwrap().verdict, RunPhase::Failed);
     wait_for_runs(&namespace, &[run_name(2), run_name(3)]).await;
+    set_verdict(&namespace, "hold").await;
     let triggered = plugin(&namespace, &["trigger", "nightly", "--name", "manual"]);
     assert_eq!(String::from_utf8_lossy(&triggered.stdout), "soakrun.soak.dev/manual created\n", "{triggered:?}");
+    wait_until(&namespace, "nightly", "the manual run", |it| {
+        it.status.as_ref().unwrap().active.iter().any(|run| run.name == "manual")
+    })
+    .await;
+    set_verdict(&namespace, "bad").await;
     wait_until(&namespace, "nightly", "two failed runs", |it| it.status.as_ref().unwrap().consecutive_failures == 2)
         .await;
     // The manual run is newer than the failed run of January 3.

@@ -298,7 +298,7 @@ async fn scale_wait_and_http_steps_control_deployment() {
     assert_eq!(deployments.get("web").await.unwrap().status.unwrap().ready_replicas.unwrap_or(0), 0);
 
     // No server listens on this port.
-    let unreachable = json!({"name": "unreachable", "timeout": "5s", "http": {"url": "http://127.0.0.1:9/"}});
+    let unreachable = json!({"name": "unreachable", "timeout": "15s", "http": {"url": "http://127.0.0.1:9/"}});
     namespace.create_run("unreachable", json!({"phases": [phase("work", json!([unreachable]))]})).await;
     let step = finished_steps(&namespace, "unreachable", RunPhase::Failed).await;
     assert!(step("unreachable")["message"].as_str().unwrap().contains("127.0.0.1:9"), "{:#}", step("unreachable"));

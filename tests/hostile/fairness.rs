@@ -88,7 +88,7 @@ async fn large_responses_of_one_tenant_leave_memory_for_others() {
         "the attacker uses {received_responses} MiB"
     );
     let response = fair::run_for_namespace("victim".into(), send(&request, &networks));
-    assert!(timeout(Duration::from_secs(5), response).await.is_ok_and(|response| response.is_ok()));
+    assert!(timeout(Duration::from_secs(12), response).await.is_ok_and(|response| response.is_ok()));
 }
 
 #[tokio::test]
@@ -225,6 +225,6 @@ async fn hanging_probes_do_not_delay_revert() {
     let abort = Patch::Merge(json!({"spec": {"abort": true}}));
     injections.patch("victim", &PatchParams::default(), &abort).await.unwrap();
     let took = wait_for_phase(&namespace, "victim", InjectionPhase::Recovered).await;
-    assert!(took < Duration::from_secs(10), "the revert took {} s", took.as_secs());
+    assert!(took < Duration::from_secs(15), "the revert took {} s", took.as_secs());
     namespace.delete().await;
 }

@@ -93,7 +93,7 @@ async fn flood_of_connections_does_not_block_probes() {
         }
     });
     let (mut probes_sent, mut failed) = (0, 0);
-    while opened.load(Ordering::Relaxed) < 2_000 {
+    while opened.load(Ordering::Relaxed) < 2_000 || probes_sent < 20 {
         probes_sent += 1;
         failed += usize::from(!is_alive(probes).await);
         tokio::time::sleep(Duration::from_millis(20)).await;

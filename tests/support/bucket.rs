@@ -56,8 +56,8 @@ impl Bucket {
         let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{:08x}", fastrand::u32(..)));
         fs::create_dir_all(directory.join("data").join(BUCKET)).unwrap();
         fs::create_dir_all(directory.join("side")).unwrap();
-        let port = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().port();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let port = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().port();
         let endpoint = format!("http://{}", listener.local_addr().unwrap());
         let (fault, faults) = watch::channel(Fault::None);
         tokio::spawn(proxy(listener, port, faults));
@@ -148,7 +148,11 @@ impl Bucket {
                 if path.is_dir() {
                     directories.push(path);
                 } else {
-                    found.push((path.clone(), fs::read(&path).unwrap()));
+                    match fs::read(&path) {
+                        // The server has moved a temporary file.
+                        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                        bytes => found.push((path, bytes.unwrap())),
+                    }
                 }
             }
         }

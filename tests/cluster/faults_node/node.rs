@@ -342,7 +342,10 @@ async fn missing_exec_permission_prevents_helper() {
     let rules = json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["get", "list", "create", "delete"]}]);
     fixture.team.allow("faults", rules).await;
     fixture
-        .inject("pause", json!({"target": target("target"), "process": {}, "duration": "5s", "startingDeadline": "4s"}))
+        .inject(
+            "pause",
+            json!({"target": target("target"), "process": {}, "duration": "5s", "startingDeadline": "15s"}),
+        )
         .await;
     let injection = fixture.wait_until("pause", InjectionPhase::Failed).await;
     let message = injection.status.as_ref().unwrap().message.clone();

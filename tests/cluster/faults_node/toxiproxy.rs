@@ -79,7 +79,7 @@ async fn disabled_proxy_is_enabled_after_fault() {
     fixture.wait_until_injected("off").await;
     assert_eq!(http("GET", &url, None).await, None);
     let toxic = json!({"url": api, "proxies": ["web"], "type": "latency"});
-    fixture.inject("slow", json!({"toxiproxy": toxic, "duration": "1s", "startingDeadline": "5s"})).await;
+    fixture.inject("slow", json!({"toxiproxy": toxic, "duration": "1s", "startingDeadline": "10s"})).await;
     let status = fixture.wait_until("slow", InjectionPhase::Failed).await.status.unwrap();
     assert_eq!(status.injected_at, None, "a toxic has no effect on a disabled proxy");
     fixture.abort("off").await;

@@ -6,7 +6,7 @@ use flate2::read::GzDecoder;
 use k8s_openapi::api::core::v1::{ConfigMap, Event};
 use kube::{
     Api,
-    api::{DeleteParams, EvictParams, ListParams, LogParams, Patch, PatchParams, PostParams},
+    api::{DeleteParams, EvictParams, ListParams, Patch, PatchParams, PostParams},
 };
 use serde_json::{Value, json};
 
@@ -294,13 +294,15 @@ async fn logs_and_artifacts_are_stored_after_outage() {
     namespace.delete().await;
 }
 
-/// Returns a pod that writes a file and a log line when it starts, and again on SIGTERM.
+/// Returns a pod that writes a file and a log line when it starts, and again on SIGTERM. It takes some seconds to exit, so that a busy
+/// operator notices its deletion in time.
 fn long_running() -> Value {
     let mut pod = script(
-        "trap 'echo received SIGTERM; echo more > late.txt; exit 143' TERM; cd $SOAK_ARTIFACTS; echo first > early.txt; \
+        "trap 'echo received SIGTERM; echo more > late.txt; sleep 5; exit 143' TERM; cd $SOAK_ARTIFACTS; echo first > early.txt; \
          echo started; sleep 600 & wait",
     );
     pod["artifacts"] = json!({});
+    pod["template"]["spec"]["terminationGracePeriodSeconds"] = json!(30);
     pod
 }
 
@@ -337,13 +339,13 @@ async fn logs_and_artifacts_of_terminated_pods_are_stored() {
     }
     let pods = namespace.pods();
     for name in names {
+        // The operator can't store the log of a pod that is deleted before the kubelet reports its start.
+        let is_log = |(path, text): &(String, String)| {
+            path.contains(&format!("/{name}/")) && path.ends_with(".log.gz") && text == "started\n"
+        };
+        wait_for("the start of the log", || async { read_files(&bucket).iter().any(is_log).then_some(()) }).await;
         let selector = ListParams::default().labels(&format!("soak.dev/run={name}"));
-        let pod = wait_for("the start of the pod", || async {
-            let pod = pods.list(&selector).await.unwrap().items.pop()?.metadata.name?;
-            let log = pods.logs(&pod, &LogParams::default()).await;
-            log.is_ok_and(|log| log.contains("started")).then_some(pod)
-        })
-        .await;
+        let pod = pods.list(&selector).await.unwrap().items.remove(0).metadata.name.unwrap();
         match name {
             "evicted" => drop(pods.evict(&pod, &EvictParams::default()).await.unwrap()),
             "deleted" => drop(pods.delete(&pod, &DeleteParams::default()).await.unwrap()),
@@ -387,7 +389,7 @@ async fn logs_and_artifacts_of_terminated_pods_are_stored() {
         for file in files.as_array().unwrap() {
             let path = bucket
                 .attempt_directory(&run, 1)
-                .join("artifacts/c000001/work/end-1")
+                .join(format!("artifacts/c000001/work/end-{}", step["attempts"]))
                 .join(file["path"].as_str().unwrap());
             assert!(path.is_file(), "{name}: {}", path.display());
         }
