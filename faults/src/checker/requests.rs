@@ -12,6 +12,9 @@ use super::{Violation, report};
 
 /// Number of failures of a request within ten seconds that proves a missing backoff.
 const MAX_FAILURES: usize = 12;
+/// Limit for denied requests. A task repeats a denied request each second, because new permissions can take effect late. While a step
+/// stops, two tasks read its object.
+const MAX_DENIALS: usize = 30;
 const WINDOW_MILLISECONDS: u128 = 10_000;
 /// Number of conflicts with the same resource version that proves a missing read. A cache that is some seconds old causes fewer.
 const MAX_CONFLICTS: usize = 10;
@@ -138,23 +141,24 @@ fn is_idempotent(request: &Request) -> bool {
 }
 
 fn check_backoff(history: &History, violations: &mut Vec<Violation>) {
-    let mut failures: BTreeMap<(&str, &str, &str, &str), Vec<u128>> = BTreeMap::new();
+    let mut failures: BTreeMap<_, Vec<u128>> = BTreeMap::new();
     for request in
         history.requests.iter().filter(|request| request.received_code >= 400 && request.received_code != 409)
     {
         // The path of a POST does not contain the name of the object.
         let name = text(&request.body["metadata"]["name"]);
-        failures.entry((&request.process, &request.method, &request.path, name)).or_default().push(request.at);
+        let limit = if request.received_code == 403 { MAX_DENIALS } else { MAX_FAILURES };
+        failures.entry((&request.process, &request.method, &request.path, name, limit)).or_default().push(request.at);
     }
-    for ((_, method, path, _), mut times) in failures {
+    for ((_, method, path, _, limit), mut times) in failures {
         times.sort_unstable();
-        if let Some(window) = times.windows(MAX_FAILURES).find(|it| it[it.len() - 1] - it[0] < WINDOW_MILLISECONDS)
+        if let Some(window) = times.windows(limit).find(|it| it[it.len() - 1] - it[0] < WINDOW_MILLISECONDS)
             && let [first, ..] = window
         {
             report(
                 violations,
                 "L5",
-                format!("{method} {path} failed {MAX_FAILURES} times in the 10 s after {first} ms without backoff"),
+                format!("{method} {path} failed {limit} times in the 10 s after {first} ms without backoff"),
             );
         }
     }
@@ -250,14 +254,17 @@ mod tests {
 
     #[test]
     fn failures_without_backoff_are_violation() {
-        let failures = |interval: u128| {
-            (0..20).map(move |index| Request {
+        for (received_code, interval, is_violation) in
+            [(403, 100, true), (403, 500, false), (500, 500, true), (500, 2_000, false)]
+        {
+            let failure = |index: u128| Request {
                 at: index * interval,
-                received_code: 403,
+                received_code,
+                key: None,
                 ..sample::request("PUT", "/x", json!({}))
-            })
-        };
-        assert!(violated_rules(failures(100).map(|it| Request { key: None, ..it }).collect()).contains(&"L5"));
-        assert!(violated_rules(failures(2_000).map(|it| Request { key: None, ..it }).collect()).is_empty());
+            };
+            let rules = violated_rules((0..40).map(failure).collect());
+            assert_eq!(rules.contains(&"L5"), is_violation, "{received_code} {interval}");
+        }
     }
 }
