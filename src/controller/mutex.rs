@@ -1,13 +1,15 @@
 //! Mutexes of runs. Each is a Lease in the namespace of the run, and its holder is the UID of the run.
 //!
-//! The Lease never expires, so a run keeps its mutex while no operator is running. The Lease is deleted with the run
-//! that holds it. Each write fails if the Lease has changed, so two operators can't give the mutex to two runs.
+//! The Lease never expires, so a run keeps its mutex while no operator is running. The Lease has no owner, because a
+//! foreground deletion of the run would delete it before the cleanup. If a run is deleted without releasing its mutex,
+//! the next run takes it over. Each write fails if the Lease has changed, so two operators can't give the mutex to two
+//! runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use kube::{
-    Api, Resource, ResourceExt,
+    Api, ResourceExt,
     api::{DeleteParams, PostParams, Preconditions},
     runtime::reflector::ObjectRef,
 };
@@ -168,8 +170,6 @@ fn new_lease(run: &SoakRun, name: &str) -> Lease {
     metadata.namespace = run.namespace();
     metadata.labels = Some(BTreeMap::from([(label::RUN_UID.to_owned(), run.uid().unwrap_or_default())]));
     metadata.annotations = Some(BTreeMap::from([(label::RUN.to_owned(), run.name_any())]));
-    // Kubernetes deletes the Lease with the run if the operator can't release it.
-    metadata.owner_references = run.owner_ref(&()).map(|owner| vec![owner]);
     lease.spec = Some(LeaseSpec { holder_identity: run.uid(), ..LeaseSpec::default() });
     lease
 }

@@ -234,10 +234,21 @@ async fn pending_and_finished_runs_are_deleted_without_cleanup() {
 async fn foreground_deletion_executes_cleanup() {
     let namespace = namespace("delete").await;
     let _operator = Operator::start(&namespace);
-    namespace.create_run("fore", long("running")).await;
+    let mut spec = long("running");
+    let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "fixture"}});
+    spec["mutex"] = json!({"name": "hubs"});
+    spec["setup"] = json!([{"name": "create", "resource": {"manifest": manifest, "successCondition": "true"}}]);
+    namespace.create_run("fore", spec).await;
     namespace.wait_until("fore", "started its steps", |run| is_running(run, "load") && is_running(run, "one")).await;
     namespace.runs().delete("fore", &DeleteParams::foreground()).await.unwrap();
+    namespace.wait_until("fore", "started its cleanup", |run| is_running(run, "tidy")).await;
+    let leases: Api<k8s_openapi::api::coordination::v1::Lease> =
+        Api::namespaced(namespace.client.clone(), &namespace.name);
+    assert!(leases.get_opt("soak-mutex-hubs").await.unwrap().is_some());
+    assert!(maps(&namespace).get_opt("fixture").await.unwrap().is_some());
     wait_until_deleted(&namespace, "fore").await;
+    assert!(leases.get_opt("soak-mutex-hubs").await.unwrap().is_none());
+    assert!(maps(&namespace).get_opt("fixture").await.unwrap().is_none());
     assert!(is_cleaned_up(&namespace, "running").await);
     wait_until_pods_deleted(&namespace, "fore").await;
     namespace.delete().await;

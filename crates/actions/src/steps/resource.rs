@@ -18,6 +18,7 @@ use super::{
 };
 use soak_api::{
     names::{label, reason},
+    status::SectionKind,
     step::{Action, DeleteAfter, ResourceRef, ResourceStep},
 };
 use soak_net::cluster::{
@@ -36,8 +37,11 @@ pub(super) async fn manifest(ctx: &StepContext<'_>, step: &ResourceStep) -> Resu
     let mut annotations = ctx.annotations();
     annotations.extend((step.delete_after == DeleteAfter::Never).then(|| (label::DELETE_AFTER, "Never".to_owned())));
     add_metadata(&mut manifest, ctx.labels(), annotations);
+    // A foreground deletion of the run deletes its dependents at once, but the cleanup can need the objects of the setup.
+    let is_needed_for_cleanup = ctx.key.section == SectionKind::Setup && step.delete_after == DeleteAfter::Run;
     if let Some(owner) = ctx.owner_reference()
         && step.delete_after != DeleteAfter::Never
+        && !is_needed_for_cleanup
         && target.kind.namespaced
         && target.namespace == ctx.run.namespace
     {
