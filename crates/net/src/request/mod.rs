@@ -267,16 +267,19 @@ async fn read_response<B: Body<Data = Bytes>>(
     drop(parts);
     let (mut stream, mut body) = (pin!(stream), Input::new(MAX_BODY));
     let out_of_memory = |error| RequestFailure::out_of_memory(&error);
-    while let Some(frame) = stream.frame().await {
+    let mut is_truncated = false;
+    while !is_truncated && let Some(frame) = stream.frame().await {
         let Ok(chunk) = frame.map_err(&classify)?.into_data() else { continue };
         let room = MAX_BODY - body.len();
         body.push(&chunk[..chunk.len().min(room)]).await.map_err(out_of_memory)?;
-        if body.len() >= MAX_BODY {
-            break;
-        }
+        is_truncated = chunk.len() > room;
     }
     body.prepare().await.map_err(out_of_memory)?;
-    Ok(response_value(status, named, body.into_vec()))
+    let mut response = response_value(status, named, body.into_vec());
+    if is_truncated {
+        response["error"] = "the body was truncated to 1 MiB".into();
+    }
+    Ok(response)
 }
 
 /// Returns the response for expressions. Moves the parts into it, because `json!` would copy them.

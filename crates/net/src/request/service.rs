@@ -15,7 +15,7 @@ use crate::cluster::{
 };
 use soak_api::{
     names::reason,
-    step::{Header, HttpService, is_service_path},
+    step::{Header, HttpService, Scheme, is_service_path},
 };
 
 /// Validated request to a Service.
@@ -25,6 +25,8 @@ pub struct ServiceRequest {
     title: String,
     /// Path under which the API server forwards requests to the Service.
     prefix: String,
+    /// Scheme, complete host name without the domain of the cluster, and port number with which pods reach the Service.
+    origin: (&'static str, String, Option<u16>),
     path: String,
     method: Method,
     headers: HeaderMap,
@@ -49,6 +51,11 @@ impl ServiceRequest {
         Ok(Self {
             title: format!("{namespace}/{}", service.name),
             prefix: format!("/api/v1/namespaces/{namespace}/services/{}/proxy", service.resource_name()),
+            origin: (
+                if service.scheme == Scheme::Http { "http" } else { "https" },
+                format!("{}.{namespace}.svc", service.name),
+                service.resource_name().rsplit(':').next().and_then(|port| port.parse().ok()),
+            ),
             path: service.path().to_owned(),
             method: parse_method(method)?,
             headers: parse_headers(headers.iter().map(|Header { name, value }| (name.as_str(), value.as_str())))?,
@@ -70,17 +77,26 @@ impl ServiceRequest {
             Err(failure) => return Ok(Err(failure)),
         };
         let _permit = acquire_permit().await;
-        retry_until_confirmed(Class::Forbidden, || self.send_once(client)).await
+        let send = |method| retry_until_confirmed(Class::Forbidden, move || self.send_once(client, method));
+        let result = send(&self.method).await?;
+        // Only the body shows whether an error is from the Service or from the API server, and a response to `HEAD` has no body.
+        if self.method == Method::HEAD
+            && result.as_ref().is_ok_and(|response| response["status"].as_u64() >= Some(400))
+            && let Err(failure) = send(&Method::GET).await?
+        {
+            return Ok(Err(failure));
+        }
+        Ok(result)
     }
 
-    async fn send_once(&self, client: &Client) -> Result<Result<Value, RequestFailure>, ApiFailure> {
+    async fn send_once(&self, client: &Client, method: &Method) -> Result<Result<Value, RequestFailure>, ApiFailure> {
         let mut path = self.path.clone();
         let mut redirects = 0;
         let response = loop {
             let mut request = http::Request::new(Body::from(self.body.clone().unwrap_or_default().into_bytes()));
             let uri: Result<Uri, _> = format!("{}{path}", self.prefix).parse();
             *request.uri_mut() = uri.map_err(|_| ApiFailure::definite(Class::Invalid, "service.path: invalid path"))?;
-            *request.method_mut() = self.method.clone();
+            *request.method_mut() = method.clone();
             *request.headers_mut() = self.headers.clone();
             request.extensions_mut().insert(PROXY_REQUEST);
             let (parts, body) = client.send(request).await?.into_parts();
@@ -129,11 +145,19 @@ impl ServiceRequest {
         if !is_redirect || !matches!(self.method, Method::GET | Method::HEAD) {
             return None;
         }
-        let current = Url::parse(&format!("http://service{}{path}", self.prefix)).ok()?;
+        let current = Url::parse(&format!("http://api-server.invalid{}{path}", self.prefix)).ok()?;
         let target = current.join(response.headers.get(LOCATION)?.to_str().ok()?).ok()?;
-        let path = target.path().strip_prefix(&self.prefix)?;
+        let path = target.path().strip_prefix(&self.prefix).or(self.has_origin(&target).then(|| target.path()))?;
         let path = target.query().map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
         is_service_path(&path).then_some(path)
+    }
+
+    /// Returns whether a URL has one of the DNS names of the Service, and its scheme and port.
+    fn has_origin(&self, url: &Url) -> bool {
+        let (scheme, host, port) = &self.origin;
+        url.scheme() == *scheme
+            && port.is_none_or(|port| url.port_or_known_default() == Some(port))
+            && url.host_str().is_some_and(|name| name.split('.').zip(host.split('.')).all(|(one, other)| one == other))
     }
 }
 
@@ -202,6 +226,12 @@ mod tests {
         for (location, expected) in [
             ("/api/v1/namespaces/team/services/shop:80/proxy/b?c", Some("/b?c")),
             ("https://10.0.0.1/api/v1/namespaces/team/services/shop:80/proxy/b", Some("/b")),
+            ("http://shop/b", Some("/b")),
+            ("http://shop.team.svc.cluster.local:80/b?c", Some("/b?c")),
+            ("http://shop.other.svc/b", None),
+            ("http://shop:81/b", None),
+            ("https://shop:80/b", None),
+            ("http://shop/..%2f..%2fadmin:80/proxy/", None),
             ("b", Some("/a/b")),
             ("../b", Some("/b")),
             ("../../../../secrets", None),
@@ -227,6 +257,16 @@ mod tests {
         }
         let (result, requests) = send("GET", json!({"name": "shop", "port": 80}), |_| (302, "", Value::Null)).await;
         assert_eq!((result.unwrap().unwrap_err().reason, requests.len()), (reason::REQUEST_FAILED, MAX_REDIRECTS + 1));
+    }
+
+    #[tokio::test]
+    async fn error_of_head_request_is_confirmed_with_get() {
+        for (body, is_from_service) in [(status(503, "no endpoints", &Value::Null), false), (json!("busy"), true)] {
+            let bodies = Mutex::new(vec![body, Value::Null]);
+            let respond = move |_: &str| (503, "", bodies.lock().unwrap().pop().unwrap());
+            let (result, _) = send("HEAD", json!({"name": "shop", "port": 80}), respond).await;
+            assert_eq!(result.unwrap().is_ok(), is_from_service);
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -87,4 +87,5 @@ async fn large_body_is_truncated() {
     let (url, _) = server(format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len())).await;
     let response = send(&parsed(&url, "GET"), &Networks::allow_all()).await.unwrap();
     assert_eq!(response["body"].as_str().unwrap().len(), MAX_BODY);
+    assert_eq!(response["error"], "the body was truncated to 1 MiB");
 }
