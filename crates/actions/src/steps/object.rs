@@ -210,6 +210,9 @@ fn status_summary(object: &Value) -> String {
     if let Some(phase) = status["phase"].as_str() {
         return format!("; status.phase is {phase}");
     }
+    if object["apiVersion"] == "apps/v1" {
+        return summarize_rollout(object);
+    }
     let condition = status["conditions"].as_array().and_then(|all| {
         ["Failed", "Ready", "Available", "Succeeded", "Complete"]
             .iter()
@@ -220,6 +223,26 @@ fn status_summary(object: &Value) -> String {
         let message = text("message");
         format!("; {} is {}{}{message}", text("type"), text("status"), if message.is_empty() { "" } else { ": " })
     })
+}
+
+/// Returns the progress of a workload for messages. Its conditions remain true while old pods are available.
+fn summarize_rollout(object: &Value) -> String {
+    let status = &object["status"];
+    let count =
+        |field: &str, of_daemon_set: &str| status[field].as_i64().or(status[of_daemon_set].as_i64()).unwrap_or(0);
+    let Some(desired) = object["spec"]["replicas"].as_i64().or(status["desiredNumberScheduled"].as_i64()) else {
+        return String::new();
+    };
+    let (available, updated) =
+        (count("availableReplicas", "numberAvailable"), count("updatedReplicas", "updatedNumberScheduled"));
+    let updated = if object["kind"] == "ReplicaSet" { String::new() } else { format!(", {updated} updated") };
+    let is_problem = |it: &&Value| {
+        it["type"] == "Progressing" && it["status"] == "False"
+            || it["type"] == "ReplicaFailure" && it["status"] == "True"
+    };
+    let problem = status["conditions"].as_array().into_iter().flatten().find(is_problem);
+    let problem = problem.and_then(|it| it["message"].as_str()).map_or_else(String::new, |it| format!("; {it}"));
+    format!("; pods: {desired} desired{updated}, {available} available{problem}")
 }
 
 #[cfg(test)]
@@ -249,5 +272,9 @@ mod tests {
         let object = serde_json::json!({"status": {"conditions": [{"type": "Ready", "status": "False", "message": "no leader"}]}});
         assert_eq!(status_summary(&object), "; Ready is False: no leader");
         assert_eq!(status_summary(&serde_json::json!({})), "");
+        let conditions = json!([{"type": "Available", "status": "True"}, {"type": "Progressing", "status": "False", "message": "timed out"}]);
+        let status = json!({"availableReplicas": 3, "updatedReplicas": 1, "conditions": conditions});
+        let stuck = json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": 3}, "status": status});
+        assert_eq!(status_summary(&stuck), "; pods: 3 desired, 1 updated, 3 available; timed out");
     }
 }

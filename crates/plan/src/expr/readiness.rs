@@ -36,8 +36,9 @@ pub(super) fn is_ready(object: &Value) -> bool {
             } else {
                 status["currentRevision"] == status["updateRevision"]
             };
+            let ready = if spec["minReadySeconds"].as_i64() > Some(0) { "availableReplicas" } else { "readyReplicas" };
             // With `OnDelete`, users decide when each pod is updated.
-            all(&["replicas", "readyReplicas"]) && (on_delete || updated)
+            all(&["replicas", ready]) && (on_delete || updated)
         }
         ("apps", "DaemonSet") => {
             let desired = count("desiredNumberScheduled");
@@ -142,6 +143,7 @@ mod tests {
                 ("/status/readyReplicas", json!(2), false),
                 ("/status/replicas", json!(4), false),
                 ("/status/currentRevision", json!("a"), false),
+                ("/spec/minReadySeconds", json!(10), false),
             ],
         );
         let partitioned = with(
