@@ -12,7 +12,7 @@ pub use super::unchanged_fields::is_unchanged;
 use super::{
     merge::{
         MAX_MERGED_VALUES, SHARED_MAPS, collect_values, count_values, has_fault, has_remaining_item,
-        has_remaining_value, has_unique_keys, revert_field, revert_value,
+        has_remaining_value, has_removed_added_items, has_unique_keys, revert_field, revert_value,
     },
     unchanged_fields::unchanged_fields,
 };
@@ -395,7 +395,8 @@ pub fn is_left_behind(change: &FieldChange, unreverted: &Value, object: &Value) 
         return reverted != before;
     }
     let earlier = value_at(&change.path, unreverted).unwrap_or(&Value::Null);
-    has_remaining_item(before, after, earlier, now) || has_remaining_value(before, after, reverted)
+    has_remaining_item(before, after, earlier, now)
+        || has_remaining_value(before, after, reverted) && !has_removed_added_items(before, after, earlier, reverted)
 }
 
 /// Returns the number of fields with the value of the fault whose paths differ from that of `change` only in the names of items.

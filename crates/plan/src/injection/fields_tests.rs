@@ -460,6 +460,17 @@ fn added_object_keeps_only_fields_of_other_client() {
 }
 
 #[test]
+fn similar_taint_of_other_client_is_not_left_behind() {
+    let taint = |key: &str, value: &str| json!({"key": key, "value": value, "effect": "NoSchedule"});
+    let node = |taints: &[&Value]| json!({"spec": {"taints": taints}});
+    let (own, same_effect, same_value) = (taint("soak", "on"), taint("theirs", "x"), taint("theirs", "on"));
+    let change = FieldChange { path: "/spec/taints".into(), after: Some(json!([own])), ..FieldChange::default() };
+    assert!(!super::is_left_behind(&change, &node(&[&own, &same_value]), &node(&[&same_value])));
+    assert!(!is_left_behind(&change, &node(&[&same_effect])));
+    assert!(is_left_behind(&change, &node(&[&same_value])), "another client may have renamed the taint");
+}
+
+#[test]
 fn added_item_is_left_behind_unless_other_client_replaced_all_values() {
     let object = |image: &str, policy: &str| json!({"containers": [{"name": "a", "image": image, "policy": policy}]});
     let changes = differences(&json!({}), &object("bad", "Always"), &all_paths());

@@ -423,7 +423,20 @@ pub(super) fn has_remaining_value(before: &Value, after: &Value, reverted: &Valu
         && !removed.is_empty()
         && removed.iter().all(is_missing)
         && after.iter().any(|item| reverted.contains(item));
-    has_gap || new.difference(&old).any(|value| kept.contains(value))
+    // Many taints and tolerations have the same effect, so it doesn't identify an item that the fault has added.
+    let is_evidence = |(name, _): &&(&str, String)| *name != "effect" || !removed.is_empty();
+    has_gap || new.difference(&old).filter(is_evidence).any(|value| kept.contains(value))
+}
+
+/// Returns whether the fault has only added items to a list, and the revert has found them unchanged and has removed them. Items that
+/// resemble them, such as a taint with the same value, then belong to other clients.
+pub(super) fn has_removed_added_items(before: &Value, after: &Value, unreverted: &Value, reverted: &Value) -> bool {
+    let [before, after, unreverted, reverted] =
+        [before, after, unreverted, reverted].map(|it| it.as_array().map_or(&[][..], Vec::as_slice));
+    let is_removed = |(_, item): (usize, &Value)| unreverted.contains(item) && !reverted.contains(item);
+    before.len() < after.len()
+        && subtract(before, after).is_empty()
+        && subtract(after, before).into_iter().all(is_removed)
 }
 
 /// Collects all strings, numbers and booleans of a value, each with the name of its field.
