@@ -6,7 +6,7 @@ use kube::Resource;
 use serde_json::{Value, json};
 
 use super::{InjectionIdentity, helper::HelperSettings};
-use crate::helper::PROGRAM;
+use crate::helper::{ExitStatus, PROGRAM};
 use soak_api::{
     failureinjection::HelperTask,
     names::{OPERATOR_FIELD_MANAGER, label},
@@ -169,14 +169,14 @@ pub(super) fn evaluate_pod(pod: &Pod) -> HelperPodState {
         let details =
             terminated.message.as_deref().map(str::trim).filter(|it| !it.is_empty()).map(|it| format!(": {it}"));
         let details = details.unwrap_or_default();
-        // The codes of `ExitStatus`. Invalid arguments exit with code 2.
-        return HelperPodState::Exited(match terminated.exit_code {
-            0 => HelperExit::Succeeded,
-            3 => HelperExit::TargetMissing,
-            2 | 4 => HelperExit::NotStarted(format!("the helper did not inject the fault{details}")),
-            5 => HelperExit::Interrupted,
-            6 => HelperExit::TargetLost,
-            code => HelperExit::Unknown(format!("the helper exited with code {code}{details}")),
+        let code = terminated.exit_code;
+        return HelperPodState::Exited(match ExitStatus::from_code(code) {
+            ExitStatus::Success => HelperExit::Succeeded,
+            ExitStatus::TargetMissing => HelperExit::TargetMissing,
+            ExitStatus::NotStarted => HelperExit::NotStarted(format!("the helper did not inject the fault{details}")),
+            ExitStatus::Interrupted => HelperExit::Interrupted,
+            ExitStatus::TargetLost => HelperExit::TargetLost,
+            ExitStatus::Failure => HelperExit::Unknown(format!("the helper exited with code {code}{details}")),
         });
     }
     let phase = status.phase.unwrap_or_default();

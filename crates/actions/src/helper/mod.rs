@@ -45,6 +45,18 @@ pub enum ExitStatus {
     TargetLost = 6,
 }
 
+impl ExitStatus {
+    /// Returns the status that an exit code stands for.
+    pub(crate) fn from_code(code: i32) -> Self {
+        // `clap` exits with this code if the arguments are invalid.
+        if code == 2 {
+            return Self::NotStarted;
+        }
+        let known = [Self::Success, Self::TargetMissing, Self::NotStarted, Self::Interrupted, Self::TargetLost];
+        known.into_iter().find(|status| *status as i32 == code).unwrap_or(Self::Failure)
+    }
+}
+
 impl From<ExitStatus> for ExitCode {
     fn from(status: ExitStatus) -> Self {
         Self::from(status as u8)
