@@ -78,7 +78,7 @@ async fn disabled_proxy_is_enabled_after_fault() {
     fixture.inject("off", json!({"toxiproxy": off, "duration": "10m"})).await;
     fixture.wait_until_injected("off").await;
     assert_eq!(http("GET", &url, None).await, None);
-    let toxic = json!({"url": api, "proxies": ["web"], "type": "latency"});
+    let toxic = json!({"url": api, "proxies": ["web"], "disabled": true});
     fixture.inject("slow", json!({"toxiproxy": toxic, "duration": "1s", "startingDeadline": "10s"})).await;
     let status = fixture.wait_until("slow", InjectionPhase::Failed).await.status.unwrap();
     assert_eq!(status.injected_at, None, "a toxic has no effect on a disabled proxy");
@@ -91,7 +91,7 @@ async fn disabled_proxy_is_enabled_after_fault() {
 #[tokio::test]
 async fn unreachable_toxiproxy_fails_injection() {
     let fixture = Fixture::create().await;
-    let toxic = json!({"url": "http://127.0.0.1:9", "proxies": ["web"], "type": "latency"});
+    let toxic = json!({"url": "http://127.0.0.1:9", "proxies": ["web"], "disabled": true});
     fixture.inject("nowhere", json!({"toxiproxy": toxic, "duration": "5s", "startingDeadline": "10s"})).await;
     let status = fixture.wait_until("nowhere", InjectionPhase::Failed).await.status.unwrap();
     assert_eq!(status.reason, "StartingDeadlineExceeded");

@@ -271,7 +271,7 @@ spec:
                       nullable: true
                       properties:
                         failureCondition:
-                          description: CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends.
+                          description: CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends. A missing field counts as false. Any other error fails the injection if the fault is active.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
@@ -281,7 +281,7 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         successCondition:
-                          description: CEL condition on `object` under which the fault is active. By default, the object must exist, and a pod or Job must run.
+                          description: CEL condition on `object` under which the fault is active. By default, the object must exist. A pod must also run, and a Job, Deployment, StatefulSet, ReplicaSet or DaemonSet must have a ready pod.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
@@ -483,7 +483,7 @@ spec:
                           description: Whether to disable the proxies instead of adding a toxic. This closes their connections and rejects new ones.
                           type: boolean
                         proxies:
-                          description: Names of the proxies. A name can end in `*`, which matches any characters.
+                          description: Names of the proxies. A name can end in `*`, which matches any characters. Each name must match a proxy.
                           items:
                             maxLength: 253
                             minLength: 1
@@ -983,7 +983,7 @@ spec:
                 nullable: true
                 properties:
                   failureCondition:
-                    description: CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends.
+                    description: CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends. A missing field counts as false. Any other error fails the injection if the fault is active.
                     maxLength: 4096
                     minLength: 1
                     nullable: true
@@ -993,7 +993,7 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   successCondition:
-                    description: CEL condition on `object` under which the fault is active. By default, the object must exist, and a pod or Job must run.
+                    description: CEL condition on `object` under which the fault is active. By default, the object must exist. A pod must also run, and a Job, Deployment, StatefulSet, ReplicaSet or DaemonSet must have a ready pod.
                     maxLength: 4096
                     minLength: 1
                     nullable: true
@@ -1219,7 +1219,7 @@ spec:
                     description: Whether to disable the proxies instead of adding a toxic. This closes their connections and rejects new ones.
                     type: boolean
                   proxies:
-                    description: Names of the proxies. A name can end in `*`, which matches any characters.
+                    description: Names of the proxies. A name can end in `*`, which matches any characters. Each name must match a proxy.
                     items:
                       maxLength: 253
                       minLength: 1

@@ -17,7 +17,7 @@ use soak_api::{
 };
 use soak_net::cluster::{error::Class, kinds::uid, object::WriteMode};
 use soak_plan::{
-    expr::{Condition, Scope},
+    expr::{Condition, ExprError, Scope},
     injection::EntryObservation,
 };
 
@@ -128,51 +128,76 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
         },
         Err(failure) => return read_failure(failure),
     };
-    let title = target.display_name();
-    let state = check_failure_condition(ctx, &title, &object).unwrap_or_else(|| {
-        match ctx.plan.and_then(|plan| plan.success_condition.as_ref()) {
-            Some(condition) if !is_met(condition, &object) => {
-                EntryObservation::Retrying { message: format!("`{}` is not true yet for {title}", condition.source()) }
-            }
-            Some(_) => injected(String::new()),
-            None => evaluate_object(&title, &object),
-        }
-    });
+    let (success, failure) =
+        ctx.plan.map_or((None, None), |plan| (plan.success_condition.as_ref(), plan.failure_condition.as_ref()));
+    let state = evaluate_start(success, failure, &target.display_name(), &object);
     EntryObservation::Created { uid: uid(&object).to_owned(), state: Box::new(state) }
 }
 
-fn is_met(condition: &Condition, object: &DynamicObject) -> bool {
-    let scope = Scope::new().with("object", serde_json::to_value(object).unwrap_or_default());
-    condition.evaluate(&scope).unwrap_or(false)
+/// Returns whether the fault of a new object has become active or has failed.
+fn evaluate_start(
+    success: Option<&Condition>,
+    failure: Option<&Condition>,
+    title: &str,
+    object: &DynamicObject,
+) -> EntryObservation {
+    let state = match success.map(|condition| (condition.source(), evaluate(condition, object))) {
+        None => evaluate_object(title, object),
+        Some((_, Ok(true))) => injected(String::new()),
+        Some((source, Ok(false))) => {
+            EntryObservation::Retrying { message: format!("`{source}` is not true yet for {title}") }
+        }
+        Some((_, Err(error))) => EntryObservation::Retrying { message: format!("successCondition: {error}") },
+    };
+    let is_active = matches!(state, EntryObservation::Injected { .. });
+    check_failure_condition(failure, title, object, is_active).unwrap_or(state)
 }
 
-/// Returns the failure if the `failureCondition` of the fault is true.
-fn check_failure_condition(ctx: &FaultContext<'_>, title: &str, object: &DynamicObject) -> Option<EntryObservation> {
-    let condition = ctx.plan?.failure_condition.as_ref().filter(|condition| is_met(condition, object))?;
-    let message = format!("`{}` is true for {title}", condition.source());
-    Some(EntryObservation::Failed { reason: reason::CONDITION_FAILED.into(), message })
+fn evaluate(condition: &Condition, object: &DynamicObject) -> Result<bool, ExprError> {
+    condition.evaluate(&Scope::new().with("object", serde_json::to_value(object).unwrap_or_default()))
 }
 
-/// Returns the phase of a pod, or the same for a Job. Returns `None` for other kinds.
+/// Returns the failure if `failureCondition` is true or can't be evaluated. A missing field counts as false. Before the fault is active,
+/// so does any other error, such as an index into a list that is still empty.
+fn check_failure_condition(
+    condition: Option<&Condition>,
+    title: &str,
+    object: &DynamicObject,
+    is_active: bool,
+) -> Option<EntryObservation> {
+    let condition = condition?;
+    let (reason, message) = match evaluate(condition, object) {
+        Ok(true) => (reason::CONDITION_FAILED, format!("`{}` is true for {title}", condition.source())),
+        Err(error) if is_active && !error.is_missing() => {
+            (reason::INVALID_EXPRESSION, format!("failureCondition: {error}"))
+        }
+        Ok(false) | Err(_) => return None,
+    };
+    Some(EntryObservation::Failed { reason: reason.into(), message })
+}
+
+/// Returns the phase of a pod, or the same for an object that creates pods. Returns `None` for other kinds.
 fn workload_phase(object: &DynamicObject) -> Option<&str> {
     let (types, status) = (object.types.as_ref()?, &object.data["status"]);
     let is_true = |type_: &str| {
         status["conditions"].as_array().into_iter().flatten().any(|it| it["type"] == type_ && it["status"] == "True")
     };
+    let has_pods =
+        ["ready", "succeeded", "readyReplicas", "numberReady"].iter().any(|it| status[it].as_u64() > Some(0));
     match (types.api_version.as_str(), types.kind.as_str()) {
         ("v1", "Pod") => status["phase"].as_str(),
         ("batch/v1", "Job") if is_true("Failed") => Some("Failed"),
         ("batch/v1", "Job") if is_true("Complete") => Some("Succeeded"),
-        ("batch/v1", "Job") if status["ready"].as_u64() > Some(0) || status["succeeded"].as_u64() > Some(0) => {
-            Some("Running")
+        ("apps/v1", _) if object.data["spec"]["replicas"] == 0 => None,
+        ("batch/v1", "Job") | ("apps/v1", "Deployment" | "StatefulSet" | "ReplicaSet" | "DaemonSet") => {
+            Some(if has_pods { "Running" } else { "Pending" })
         }
-        ("batch/v1", "Job") => Some("Pending"),
         _ => None,
     }
 }
 
-/// Returns whether the fault of an object is active. A pod or Job must run. If the effect of a NetworkPolicy is not verified, the message
-/// says so.
+/// Returns whether the fault of an object is active. A pod must run, and an object that creates pods must have a ready pod. If the effect
+/// of a NetworkPolicy is not verified, the message says so.
 fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
     match workload_phase(object) {
         Some("Running" | "Succeeded") | None => {
@@ -215,7 +240,8 @@ pub(super) async fn check(
     if let Some(message) = network_policy::find_change(ctx, entry, &target, &object).await {
         return Some(EntryObservation::Ended { by_client: true, message });
     }
-    check_failure_condition(ctx, &title, &object).or_else(|| match evaluate_object(&title, &object) {
+    let failure = ctx.plan.and_then(|plan| plan.failure_condition.as_ref());
+    check_failure_condition(failure, &title, &object, true).or_else(|| match evaluate_object(&title, &object) {
         _ if workload_phase(&object) == Some("Succeeded") => {
             Some(EntryObservation::Ended { by_client: false, message: format!("{title} has finished") })
         }
@@ -275,5 +301,48 @@ impl FaultKind for ResourceFault {
             return Err(InjectionError::permanent(reason::INVALID_SPEC, "spec.resource.manifest: must be an object"));
         }
         Ok(vec![entry(ctx, self.manifest.clone(), 0, None).await?])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use soak_plan::expr::VariableNames;
+
+    use super::*;
+
+    /// Returns `Injected`, the reason of a failure, or the message of a fault that is not active yet.
+    fn start(success: Option<&str>, failure: Option<&str>, mut object: Value) -> String {
+        let parse = |source| Condition::parse(source, &VariableNames::new(["object"])).unwrap();
+        object["metadata"] = json!({"name": "a"});
+        let object = serde_json::from_value(object).unwrap();
+        match evaluate_start(success.map(parse).as_ref(), failure.map(parse).as_ref(), "a", &object) {
+            EntryObservation::Injected { .. } => "Injected".into(),
+            EntryObservation::Failed { reason, .. } => reason,
+            EntryObservation::Retrying { message } => message,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn error_in_failure_condition_fails_active_fault() {
+        let with = |data| {
+            let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": data});
+            start(Some("object.data.active == 'yes'"), Some("object.data.errors > 0"), object)
+        };
+        assert_eq!(with(json!({"active": "yes", "errors": "7"})), reason::INVALID_EXPRESSION);
+        assert_eq!(with(json!({"active": "yes"})), "Injected", "a missing field is not an error");
+        assert!(with(json!({"active": "no", "errors": "7"})).contains("is not true yet"));
+        assert!(with(json!({})).starts_with("successCondition: "));
+    }
+
+    #[test]
+    fn deployment_is_active_only_with_ready_pod() {
+        let with = |replicas: u32, status| {
+            let spec = json!({"replicas": replicas});
+            start(None, None, json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": spec, "status": status}))
+        };
+        assert_eq!(with(2, json!({"replicas": 2})), "a is not running yet");
+        assert_eq!(with(2, json!({"replicas": 2, "readyReplicas": 1})), "Injected");
+        assert_eq!(with(0, json!({})), "Injected");
     }
 }

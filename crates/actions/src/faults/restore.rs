@@ -1,10 +1,13 @@
 //! Deletes an object, and creates it again to revert the fault.
 
-use kube::{Resource, ResourceExt};
+use kube::{Resource, ResourceExt, api::DynamicObject};
 use serde_json::Value;
 
 use super::{FaultContext, delete, resource::is_created_by_injection, revert_failure, reverted_if_injected};
-use soak_api::failureinjection::{JournalEntry, ObjectRef};
+use soak_api::{
+    failureinjection::{JournalEntry, ObjectRef},
+    names::RUN_FIELD_MANAGER,
+};
 use soak_net::cluster::{
     error::{ApiFailure, Class},
     kinds::uid,
@@ -14,6 +17,7 @@ use soak_plan::injection::EntryObservation;
 
 /// Maximum number of owners that a revert reads.
 pub(super) const MAX_OWNERS: usize = 4;
+const RESTORED: &str = "the object exists again";
 
 pub(super) async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
     delete::delete_target(ctx, entry, None).await
@@ -46,8 +50,11 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifes
                 ),
             }
         }
+        // The result of an earlier attempt was lost.
+        Ok(Some(object)) if uid(&object) != entry.target.uid && is_restored(&object) => {
+            EntryObservation::Reverted { message: RESTORED.into() }
+        }
         Ok(Some(object)) if uid(&object) != entry.target.uid => {
-            // Another client has created the object again, or an earlier attempt whose result was lost.
             EntryObservation::TargetModified { message: "the object already existed again".into() }
         }
         Ok(Some(object)) if object.meta().deletion_timestamp.is_some() => {
@@ -64,6 +71,12 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifes
         Ok(None) => create_again(ctx, entry, &target, manifest.clone()).await,
         Err(failure) => revert_failure(ctx, &entry.target, &failure).await,
     }
+}
+
+/// Returns whether a revert has created the object.
+fn is_restored(object: &DynamicObject) -> bool {
+    let mut managers = object.managed_fields().iter().map(|it| (it.manager.as_deref(), it.operation.as_deref()));
+    managers.any(|manager| manager == (Some(RUN_FIELD_MANAGER), Some("Update")))
 }
 
 async fn create_again(
@@ -83,7 +96,7 @@ async fn create_again(
         }
     }
     match target.create(&manifest, WriteMode::ShortTimeout).await {
-        Ok(_) => EntryObservation::Reverted { message: "the object exists again".into() },
+        Ok(_) => EntryObservation::Reverted { message: RESTORED.into() },
         // The next attempt checks who created the object.
         Err(failure) if failure.class == Class::AlreadyExists => {
             EntryObservation::Retrying { message: failure.message }

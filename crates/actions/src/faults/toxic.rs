@@ -147,16 +147,21 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
 
 /// Returns how the fault ended, or `None` while it exists or Toxiproxy does not respond.
 pub(super) async fn check(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Option<EntryObservation> {
-    match read_state(ctx, toxic_ref).await.ok()? {
-        ToxicState::Active { is_modified: false } => None,
-        ToxicState::Active { is_modified: true } => {
-            let message = format!("another client has changed the toxic of proxy {}", toxic_ref.proxy);
-            Some(EntryObservation::Ended { by_client: true, message })
+    let message = describe_end(&read_state(ctx, toxic_ref).await, &toxic_ref.proxy)?;
+    Some(EntryObservation::Ended { by_client: true, message })
+}
+
+fn describe_end(state: &Result<ToxicState, String>, proxy: &str) -> Option<String> {
+    match state {
+        Ok(ToxicState::Active { is_modified: true }) => {
+            Some(format!("another client has changed the toxic of proxy {proxy}"))
         }
-        ToxicState::Inactive | ToxicState::ProxyMissing => {
-            let message = format!("proxy {} was reset by another client, or Toxiproxy was restarted", toxic_ref.proxy);
-            Some(EntryObservation::Ended { by_client: true, message })
+        Ok(ToxicState::Inactive | ToxicState::ProxyMissing) => {
+            Some(format!("proxy {proxy} was reset by another client, or Toxiproxy was restarted"))
         }
+        // Toxics exist only in the memory of the server.
+        Err(error) if error.contains("Connection refused") => Some(format!("Toxiproxy has stopped: {error}")),
+        Ok(ToxicState::Active { is_modified: false }) | Err(_) => None,
     }
 }
 
@@ -241,6 +246,15 @@ mod tests {
             let found = json!({"name": "a", "toxicity": toxicity, "attributes": {"latency": latency, "jitter": 0}});
             assert_eq!(is_modified(&json!({"toxics": [found]}), &toxic), expected, "{toxicity} {latency}");
         }
+    }
+
+    #[tokio::test]
+    async fn fault_ends_if_server_has_stopped_but_not_if_it_is_slow() {
+        // No server can listen on port 0.
+        let request = Request::new("http://127.0.0.1:0", None, [], None, None).unwrap();
+        let refused = request::send(&request, &request::Networks::allow_all()).await.unwrap_err().to_string();
+        assert!(describe_end(&Err(refused.clone()), "db").is_some(), "{refused}");
+        assert_eq!(describe_end(&Err("Toxiproxy did not respond within 3 s".into()), "db"), None);
     }
 
     #[test]

@@ -11,11 +11,8 @@ use soak_api::{
 };
 use soak_net::cluster::object::is_path_segment;
 
-fn matches_pattern(name: &str, patterns: &[String]) -> bool {
-    patterns.iter().any(|pattern| match pattern.strip_suffix('*') {
-        Some(prefix) => name.starts_with(prefix),
-        None => name == pattern,
-    })
+fn matches_pattern(name: &str, pattern: &str) -> bool {
+    pattern.strip_suffix('*').map_or(name == pattern, |prefix| name.starts_with(prefix))
 }
 
 /// Returns the toxic in the format of Toxiproxy, or `None` if the fault disables the proxy.
@@ -39,14 +36,12 @@ fn select_proxies<'p>(
     fault: &ToxiproxyFault,
     proxies: &'p Map<String, Value>,
 ) -> Result<Vec<(&'p String, &'p Value)>, InjectionError> {
-    let selected: Vec<_> = proxies.iter().filter(|(name, _)| matches_pattern(name, &fault.proxies)).collect();
-    if selected.is_empty() {
+    if let Some(pattern) = fault.proxies.iter().find(|it| !proxies.keys().any(|name| matches_pattern(name, it))) {
         let existing = proxies.keys().take(8).map(String::as_str).collect::<Vec<_>>().join(", ");
-        let patterns = fault.proxies.join(", ");
-        let message = format!("{} has no proxy that matches {patterns}; existing proxies: {existing}", fault.url);
+        let message = format!("{} has no proxy that matches {pattern}; existing proxies: {existing}", fault.url);
         return Err(InjectionError::NoMatch { message });
     }
-    Ok(selected)
+    Ok(proxies.iter().filter(|(name, _)| fault.proxies.iter().any(|it| matches_pattern(name, it))).collect())
 }
 
 impl FaultKind for ToxiproxyFault {
@@ -101,18 +96,19 @@ mod tests {
 
     #[test]
     fn trailing_star_matches_any_suffix() {
-        let patterns = ["client".to_owned(), "peer-*".to_owned()];
+        let patterns = ["client", "peer-*"];
         for (name, expected) in
             [("client", true), ("client2", false), ("peer-1", true), ("peer-", true), ("peer", false)]
         {
-            assert_eq!(matches_pattern(name, &patterns), expected, "{name}");
+            assert_eq!(patterns.iter().any(|it| matches_pattern(name, it)), expected, "{name}");
         }
-        assert!(matches_pattern("anything", &["*".to_owned()]));
+        assert!(matches_pattern("anything", "*"));
     }
 
     #[test]
     fn missing_proxy_is_missing_target() {
-        let fault = |name: &str| ToxiproxyFault { proxies: vec![name.into()], ..ToxiproxyFault::default() };
+        let fault =
+            |name: &str| ToxiproxyFault { proxies: vec!["web".into(), name.into()], ..ToxiproxyFault::default() };
         let proxies: Map<String, Value> = [("web".to_owned(), json!({"enabled": true}))].into_iter().collect();
         assert_eq!(select_proxies(&fault("w*"), &proxies).unwrap().len(), 1);
         let search = TargetSearch::from(select_proxies(&fault("db"), &proxies).unwrap_err());

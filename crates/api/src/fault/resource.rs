@@ -15,11 +15,13 @@ pub struct ResourceFault {
     /// namespace of the injection.
     #[schemars(schema_with = "schema::object")]
     pub manifest: Value,
-    /// CEL condition on `object` under which the fault is active. By default, the object must exist, and a pod or Job must run.
+    /// CEL condition on `object` under which the fault is active. By default, the object must exist. A pod must also run, and a Job,
+    /// Deployment, StatefulSet, ReplicaSet or DaemonSet must have a ready pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub success_condition: Option<String>,
-    /// CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends.
+    /// CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends. A missing field counts as
+    /// false. Any other error fails the injection if the fault is active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub failure_condition: Option<String>,

@@ -31,7 +31,7 @@ pub struct ToxiproxyFault {
     /// must include its namespace.
     #[schemars(length(min = 1, max = 2048), regex(pattern = "^https?://"))]
     pub url: String,
-    /// Names of the proxies. A name can end in `*`, which matches any characters.
+    /// Names of the proxies. A name can end in `*`, which matches any characters. Each name must match a proxy.
     #[schemars(length(min = 1, max = 64), inner(length(min = 1, max = 253)))]
     pub proxies: Vec<String>,
     /// Type of the toxic: `latency`, `bandwidth`, `slow_close`, `timeout`, `reset_peer`, `slicer` or `limit_data`. Required, unless
@@ -68,8 +68,9 @@ impl FaultSpec for ToxiproxyFault {
     }
 
     fn problem(&self) -> Option<(&'static str, String)> {
+        let type_ = self.type_.as_deref()?;
         // Toxiproxy ignores unknown attributes, so the toxic would have no effect.
-        let known: &[&str] = match self.type_.as_deref()? {
+        let known: &[&str] = match type_ {
             "latency" => &["latency", "jitter"],
             "bandwidth" => &["rate"],
             "slow_close" => &["delay"],
@@ -78,14 +79,31 @@ impl FaultSpec for ToxiproxyFault {
             "limit_data" => &["bytes"],
             _ => return None,
         };
-        let unknown = self.attributes.keys().find(|name| !known.contains(&name.as_str()))?;
-        Some(("attributes", format!("{unknown} is not an attribute of this type; known: {}", known.join(", "))))
+        let problem = if let Some(unknown) = self.attributes.keys().find(|name| !known.contains(&name.as_str())) {
+            format!("{unknown} is not an attribute of this type; known: {}", known.join(", "))
+        } else if let Some((name, _)) = self.attributes.iter().find(|(_, value)| **value < 0) {
+            format!("{name} must not be negative")
+        } else if matches!(type_, "latency" | "slow_close" | "slicer") && self.attributes.values().all(|it| *it == 0) {
+            format!("one of these must be greater than 0, or the toxic has no effect: {}", known.join(", "))
+        } else {
+            return None;
+        };
+        Some(("attributes", problem))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn toxic_without_effect_is_rejected() {
+        for (type_, value, is_valid) in [("latency", 0, false), ("timeout", 0, true), ("timeout", -1, false)] {
+            let attributes = [(type_.to_owned(), value)].into();
+            let fault = ToxiproxyFault { type_: Some(type_.into()), attributes, ..ToxiproxyFault::default() };
+            assert_eq!(fault.problem().is_none(), is_valid, "{type_} {value}");
+        }
+    }
 
     #[test]
     fn unknown_attribute_is_rejected() {

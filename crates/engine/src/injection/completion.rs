@@ -47,11 +47,17 @@ impl InjectionMachine<'_> {
     pub(super) fn start_reverting(&mut self, reason: &str, failure: Option<&str>) {
         self.status.termination_reason = text::cut(reason, text::REASON);
         if let Some(failure) = failure {
-            self.status.failure_message = text::cut(failure, 1_024);
-            self.emit_event(ObjectEventType::Warning, event::INJECTION_FAILED, format!("{reason}: {failure}"));
+            self.report_failure(failure);
         }
         self.status.revert_started_at = Some(self.now);
         self.status.phase = InjectionPhase::Reverting;
+    }
+
+    /// Stores why the injection fails after its revert.
+    pub(super) fn report_failure(&mut self, failure: &str) {
+        self.status.failure_message = text::cut(failure, 1_024);
+        let message = format!("{}: {failure}", self.status.termination_reason);
+        self.emit_event(ObjectEventType::Warning, event::INJECTION_FAILED, message);
     }
 
     /// Reports a revert that the API server has refused, or that fails for some time. The operator continues to try.

@@ -289,11 +289,8 @@ impl InjectionMachine<'_> {
         if let Some((reason, message)) = failure {
             return self.start_reverting(&reason, Some(&message));
         }
-        if let Some(cause) = self.find_stuck_entry().filter(|_| self.injection.spec.abort) {
-            return self.start_reverting(
-                reason::ABORTED,
-                Some(&format!("The fault was not injected before the abort: {cause}")),
-            );
+        if let Some(entry) = self.find_stuck_entry().filter(|_| self.injection.spec.abort) {
+            return self.start_reverting(reason::ABORTED, Some(&describe_missed_target(entry)));
         }
         if self.revert_if_interrupted() {
             return;
@@ -336,14 +333,38 @@ impl InjectionMachine<'_> {
         self.emit_event(ObjectEventType::Normal, event::INJECTED, message);
     }
 
-    /// Describes a target on which the fault should be active by now. A deleted object can take its grace period.
-    fn find_stuck_entry(&self) -> Option<String> {
+    /// Returns the entry of a target on which the fault should be active by now. A deleted object can take its grace period.
+    fn find_stuck_entry(&self) -> Option<&JournalEntry> {
         let is_stuck = |entry: &&JournalEntry| {
             let deletes = matches!(entry.revert, RevertAction::Nothing | RevertAction::Restore { .. });
             entry.state == EntryState::Planned && !entry.message.is_empty() && !deletes
         };
         let is_late = self.status.journaled_at.is_some_and(|at| at + USUAL_INJECT_TIME <= self.now);
-        self.status.journal.iter().find(is_stuck).filter(|_| is_late).map(completion::describe_entry)
+        self.status.journal.iter().find(is_stuck).filter(|_| is_late)
+    }
+
+    /// Fails an aborted injection if its deletions or evictions were blocked, for example by a disruption budget. A drain that has
+    /// recently evicted a pod is not blocked.
+    fn report_blocked_deletion(&mut self) {
+        if self.status.termination_reason != reason::ABORTED || !self.status.failure_message.is_empty() {
+            return;
+        }
+        let recently = self.status.revert_started_at.unwrap_or(self.now) - USUAL_INJECT_TIME;
+        let mut blocked = None;
+        for (index, entry) in
+            self.status.journal.iter().enumerate().filter(|(_, it)| it.revert == RevertAction::Nothing)
+        {
+            match self.observations.entries.get(&index).filter(|_| entry.state == EntryState::Planned) {
+                Some(EntryObservation::NotInjected { .. }) if !entry.message.is_empty() => blocked = Some(entry),
+                // The pod was still terminating.
+                Some(EntryObservation::Injected { .. }) => return,
+                _ if entry.injected_at > Some(recently) => return,
+                _ => {}
+            }
+        }
+        if let Some(entry) = blocked {
+            self.report_failure(&describe_missed_target(entry));
+        }
     }
 
     /// The fault exists until its deadline, or until a user, another client or the target ends it.
@@ -449,6 +470,7 @@ impl InjectionMachine<'_> {
 
     /// Reverts the fault on all targets. An entry is final only after the operator has verified the state of its target.
     fn advance_reverting(&mut self) {
+        self.report_blocked_deletion();
         let now = self.now;
         let gives_up =
             self.is_deleting() && self.status.revert_started_at.is_some_and(|since| since + TOXIPROXY_TIMEOUT <= now);
@@ -613,6 +635,10 @@ impl InjectionMachine<'_> {
     fn emit_event(&mut self, type_: ObjectEventType, reason: &str, message: String) {
         self.effects.push(InjectionEffect::EmitEvent(ObjectEvent { type_, reason: reason.into(), message }));
     }
+}
+
+fn describe_missed_target(entry: &JournalEntry) -> String {
+    format!("The fault was not injected before the abort: {}", completion::describe_entry(entry))
 }
 
 /// Returns whether a fault lasts until it is reverted. A killed pod or a single signal has nothing to revert.

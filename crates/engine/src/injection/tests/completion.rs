@@ -3,7 +3,7 @@
 use super::{messages::journal_entries, *};
 use soak_api::{
     ConditionStatus, condition,
-    failureinjection::{RevertAction, ToxicRef},
+    failureinjection::{JournalEntry, RevertAction, ToxicRef},
 };
 use soak_plan::injection::{EntryObservation, RecoveryState, TargetSearch};
 
@@ -456,6 +456,30 @@ fn abort_fails_injection_only_if_it_is_stuck() {
 }
 
 #[test]
+fn abort_fails_injection_whose_evictions_were_blocked() {
+    let exists = EntryObservation::NotInjected { reason: String::new(), message: String::new() };
+    let mut world = World::new(&json!({"patch": null, "podKill": {}, "target": {"name": "web"}, "abort": true}));
+    let deleted = EntryObservation::Injected { at: world.now, message: String::new() };
+    for (message, observation, seconds_since_eviction, phase) in [
+        ("blocked by a disruption budget", &exists, 10, InjectionPhase::Failed),
+        ("blocked by a disruption budget", &exists, 9, InjectionPhase::Recovered),
+        ("terminating", &deleted, 10, InjectionPhase::Recovered),
+        ("", &exists, 10, InjectionPhase::Recovered),
+    ] {
+        let injected_at = Some(world.now - TimeDelta::seconds(seconds_since_eviction));
+        let evicted = JournalEntry { state: EntryState::Injected, injected_at, ..Default::default() };
+        world.injection.status = Some(soak_api::FailureInjectionStatus {
+            phase: InjectionPhase::Reverting,
+            termination_reason: reason::ABORTED.into(),
+            journal: vec![JournalEntry { message: message.into(), ..Default::default() }, evicted],
+            ..Default::default()
+        });
+        let observations = InjectionObservations { entries: [(0, observation.clone())].into(), ..Default::default() };
+        assert_eq!(world.decide(&observations).status.phase, phase, "{message}");
+    }
+}
+
+#[test]
 fn late_effect_of_pod_deletion_does_not_extend_recovery() {
     let state = |timeout: &str| {
         let mut state = recovery();
@@ -467,7 +491,7 @@ fn late_effect_of_pod_deletion_does_not_extend_recovery() {
     let (injected_at, effect_at) = (world.now, world.now + TimeDelta::seconds(9));
     let injected = soak_api::FailureInjectionStatus {
         phase: InjectionPhase::Injected,
-        journal: vec![soak_api::failureinjection::JournalEntry::default()],
+        journal: vec![JournalEntry::default()],
         injected_at: Some(injected_at),
         deadline: Some(injected_at),
         ..Default::default()
