@@ -3,11 +3,12 @@
 use super::{Context, checks, clusters, hold, monitor, verdict};
 use soak_analysis::Sketch;
 use soak_api::{
-    names::event,
+    names::{event, reason},
     status::{
         CycleSummary, MAX_METRICS, Metric, Outcome, OutputValue, PhaseStatus, RECENT_CYCLES, SectionKind,
-        SectionStatus, SoakRunStatus,
+        SectionStatus, SoakRunStatus, StepStatus,
     },
+    step::InjectStep,
     text,
 };
 use soak_plan::{Effect, ObjectEventType, Plan, classify::is_infrastructure};
@@ -104,8 +105,7 @@ fn add_cycle(
 /// Adds the durations of successful cycles and phases, and the numeric outputs of finished steps.
 fn record_metrics(section: &SectionStatus, status: &mut SoakRunStatus) {
     // Later runs compare their checks with these metrics, and checks ignore an unaffected system.
-    let had_effect =
-        section.failure.as_ref().is_none_or(|failure| failure.reason != soak_api::names::reason::NO_EFFECT);
+    let had_effect = section.failure.as_ref().is_none_or(|failure| failure.reason != reason::NO_EFFECT);
     if let Some(seconds) = cycle_seconds(section) {
         record_metric(status, "cycle", seconds);
     }
@@ -121,7 +121,15 @@ fn record_metrics(section: &SectionStatus, status: &mut SoakRunStatus) {
         {
             record_metric(status, &format!("steps.{}.outputs.{name}", step.name), value);
         }
+        if let Some(seconds) = seconds_since_fault(step).filter(|_| step.reason == reason::NOT_RECOVERED) {
+            record_metric(status, &format!("steps.{}.outputs.{}", step.name, InjectStep::TIME_TO_RECOVER), seconds);
+        }
     }
+}
+
+/// Returns the time from the start of a step's fault until the end of the step.
+pub(super) fn seconds_since_fault(step: &StepStatus) -> Option<f64> {
+    Some((step.finished_at? - step.outputs.get("injectedAt")?.as_time()?).as_seconds_f64())
 }
 
 /// Returns the duration of a successful cycle that no suspension has delayed.

@@ -85,7 +85,7 @@ pub struct ChecksState {
     /// Start of the first cycle and end of the latest one. `samples` covers this time.
     pub period: Option<(DateTime<Utc>, DateTime<Utc>)>,
     /// Encoded samples by the name of their check.
-    pub samples: BTreeMap<String, [String; 3]>,
+    pub samples: BTreeMap<String, Vec<String>>,
     /// Number of cycles in which each coverage condition was true, with its latest error.
     pub coverage: BTreeMap<String, (u32, Option<String>)>,
     /// Measurements of earlier runs.

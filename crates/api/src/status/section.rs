@@ -107,6 +107,11 @@ impl OutputValue {
             Self::Bool(_) | Self::Text(_) => None,
         }
     }
+
+    /// Returns the value as a time, or `None` if it is not a string in the format of RFC 3339.
+    pub fn as_time(&self) -> Option<DateTime<Utc>> {
+        if let Self::Text(text) = self { text.parse().ok() } else { None }
+    }
 }
 
 /// Earlier attempt of a step.

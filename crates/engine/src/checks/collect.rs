@@ -23,17 +23,20 @@ pub(super) struct CheckSamples {
     pub(super) divisors: Samples,
     /// 1 for each unusable output, and for each evaluation of a monitor in which an alert condition was true. Other evaluations add 0.
     pub(super) problems: Samples,
+    /// `values`, and the longest possible time of each recovery that was not measured. Unset while all recoveries were measured.
+    pub(super) worst_case: Option<Samples>,
 }
 
 impl CheckSamples {
     pub(super) fn load(check: &CheckPlan, state: &ChecksState) -> Self {
-        let stored = state.samples.get(&check.name).map(|all| all.each_ref().map(|text| Samples::from_text(text)));
-        let [values, divisors, problems] = stored.unwrap_or_default();
-        Self { values, divisors, problems }
+        let mut stored = state.samples.get(&check.name).into_iter().flatten().map(|text| Samples::from_text(text));
+        let [values, divisors, problems] = std::array::from_fn(|_| stored.next().unwrap_or_default());
+        Self { values, divisors, problems, worst_case: stored.next() }
     }
 
     pub(super) fn store(&self, check: &CheckPlan, state: &mut ChecksState) {
-        state.samples.insert(check.name.clone(), [&self.values, &self.divisors, &self.problems].map(Samples::to_text));
+        let all = [&self.values, &self.divisors, &self.problems].into_iter().chain(&self.worst_case);
+        state.samples.insert(check.name.clone(), all.map(Samples::to_text).collect());
     }
 
     /// Adds the values that a cycle has measured.
@@ -46,7 +49,14 @@ impl CheckSamples {
         let divisors = check.per.as_ref().map(|per| read(&per.source, check.statistic, cycle));
         match (read(&check.metric.source, check.statistic, cycle), divisors) {
             (None, _) | (_, Some(None)) => self.problems.record(at, &Sketch::of(1.0)),
-            (Some(values), None) => self.values.record(at, &values),
+            (Some(values), None) => {
+                let mut unmeasured = read_unmeasured_recoveries(&check.metric.source, cycle);
+                if !unmeasured.is_empty() || self.worst_case.is_some() {
+                    unmeasured.merge(&values);
+                    self.worst_case.get_or_insert_with(|| self.values.clone()).record(at, &unmeasured);
+                }
+                self.values.record(at, &values);
+            }
             // A cycle with only one of the two values would distort the ratio.
             (Some(values), Some(Some(divisors))) if values.is_empty() || divisors.is_empty() => {}
             (Some(values), Some(Some(divisors))) => {
@@ -120,15 +130,27 @@ fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> O
 
 /// Returns how long an injection waited for a recovery that did not happen. Returns `None` if the phase of the step ended first.
 fn read_missing_recovery(step: &StepStatus) -> Option<Sketch> {
-    let injected_at = match step.outputs.get("injectedAt") {
-        Some(OutputValue::Text(text)) => text.parse::<DateTime<Utc>>().ok(),
-        _ => None,
-    };
-    match injected_at.zip(step.finished_at) {
-        Some((from, to)) if step.reason == reason::NOT_RECOVERED => Some(Sketch::of((to - from).as_seconds_f64())),
+    match totals::seconds_since_fault(step) {
+        Some(seconds) if step.reason == reason::NOT_RECOVERED => Some(Sketch::of(seconds)),
         Some(_) if step.state == StepState::Succeeded && step.stop_requested_at.is_some() => None,
         _ => Some(Sketch::default()),
     }
+}
+
+/// Returns the longest possible time of each recovery that the operator could not measure, for example because it was down.
+fn read_unmeasured_recoveries(source: &MetricSource, cycle: &SectionStatus) -> Sketch {
+    let mut all = Sketch::default();
+    if let MetricSource::Output { step, name } = source
+        && name == InjectStep::TIME_TO_RECOVER
+    {
+        let is_unmeasured = |it: &&StepStatus| {
+            let had_effect = it.outputs.get("hadEffect") != Some(&OutputValue::Bool(false));
+            it.name == *step && it.state == StepState::Succeeded && had_effect && !it.outputs.contains_key(name)
+        };
+        let steps = cycle.phases.iter().flat_map(|phase| &phase.steps).filter(is_unmeasured);
+        steps.filter_map(totals::seconds_since_fault).for_each(|seconds| all.merge(&Sketch::of(seconds)));
+    }
+    all
 }
 
 /// Returns the values of an output: a number, a boolean, or a histogram such as `0.1:950,0.5:48,2:2`.

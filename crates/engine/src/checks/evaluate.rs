@@ -2,7 +2,7 @@
 
 use super::{collect::CheckSamples, counts_restarts};
 use crate::{Context, monitor, verdict::DEFAULT_CONFIDENCE};
-use soak_analysis::{Measurement, Range, Verdict, growth};
+use soak_analysis::{Measurement, Range, Samples, Verdict, growth};
 use soak_api::{
     criteria::Statistic,
     format,
@@ -80,7 +80,7 @@ impl Evaluation<'_> {
         let CheckSamples { values, problems, .. } = &self.samples;
         let counts_evaluations = self.monitor.is_some() && *statistic == Statistic::FailureRate;
         let count = if counts_evaluations { problems.count() } else { values.count() };
-        let measured = self.measure(range).filter(|_| count >= *min_samples);
+        let measured = self.measure(values, range).filter(|_| count >= *min_samples);
         let (outcome, message) = match &measured {
             Some((measurement, subject)) => {
                 let (outcome, note) = self.decide(measurement, range);
@@ -108,8 +108,8 @@ impl Evaluation<'_> {
     }
 
     /// Returns the statistic, and the part of the message that names its pod or its baseline.
-    fn measure(&self, range: Range) -> Option<(Measurement, String)> {
-        let (CheckSamples { values, divisors, problems }, confidence) = (&self.samples, self.confidence);
+    fn measure(&self, values: &Samples, range: Range) -> Option<(Measurement, String)> {
+        let (CheckSamples { divisors, problems, .. }, confidence) = (&self.samples, self.confidence);
         let measurement = match self.check.statistic {
             Statistic::Min => Measurement::exact(values.min()?),
             Statistic::Max if counts_restarts(self.check) => Measurement::exact(self.count_restarts()?),
@@ -164,13 +164,25 @@ impl Evaluation<'_> {
         // The sum of 0.1, 0.1 and 0.1 must not exceed 0.3.
         let range = Range { min: range.min - range.min.abs() * ROUNDING, max: range.max + range.max.abs() * ROUNDING };
         let is_within = (range.min..=range.max).contains(&measurement.value);
-        match (measurement.compare(range, self.needs_proof), self.describe_gaps()) {
+        match (
+            measurement.compare(range, self.needs_proof),
+            self.describe_gaps().or_else(|| self.describe_worst_case(range)),
+        ) {
             (Verdict::Failed, _) => (Outcome::Failed, String::new()),
             (_, Some(gaps)) => (Outcome::Inconclusive, gaps),
             (Verdict::Inconclusive, None) => (Outcome::Inconclusive, "; the interval contains the threshold".into()),
             (Verdict::Passed, None) if is_within => (Outcome::Succeeded, String::new()),
             (Verdict::Passed, None) => (Outcome::Succeeded, "; the difference is too small to measure".into()),
         }
+    }
+
+    /// Returns the end of a message if the recoveries that were not measured could change the outcome.
+    fn describe_worst_case(&self, range: Range) -> Option<String> {
+        let worst_case = self.samples.worst_case.as_ref()?;
+        let (measurement, _) = self.measure(worst_case, range)?;
+        let count = worst_case.count().saturating_sub(self.samples.values.count());
+        (measurement.compare(range, self.needs_proof) != Verdict::Passed)
+            .then(|| format!("; {count} of the recoveries could not be measured, and may have taken too long"))
     }
 
     /// Returns the end of a message if too many samples are missing for a success.

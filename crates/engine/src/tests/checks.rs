@@ -393,15 +393,20 @@ fn monitor_summary_has_no_float_conversion_error() {
 
 #[test]
 fn missing_recovery_prevents_success_of_recovery_time_check() {
-    let fields = json!({"metric": "steps.kill.outputs.timeToRecoverSeconds", "statistic": "Max", "max": "2s"});
-    for (background, reason, phase) in
-        [(false, reason::NOT_RECOVERED, RunPhase::Failed), (true, reason::ABORTED, RunPhase::Inconclusive)]
-    {
+    for (background, failure, statistic, seconds, phase) in [
+        (false, Some(reason::NOT_RECOVERED), "Max", 4, RunPhase::Failed),
+        (true, Some(reason::ABORTED), "Max", 4, RunPhase::Inconclusive),
+        // The system has recovered at an unknown time.
+        (false, None, "Max", 4, RunPhase::Inconclusive),
+        (false, None, "Max", 2, RunPhase::Succeeded),
+        (false, None, "Sum", 1, RunPhase::Succeeded),
+        (false, None, "Sum", 3, RunPhase::Inconclusive),
+    ] {
+        let fields = json!({"metric": "steps.kill.outputs.timeToRecoverSeconds", "statistic": statistic, "max": "3s"});
         let template = json!({"target": {"name": "web"}, "podKill": {}});
         let kill = json!({"name": "kill", "background": background, "continueOnFailure": true, "inject": {"template": template}});
         let steps = json!([kill, {"name": "nap", "sleep": {"duration": "3s"}}]);
-        let mut world =
-            World::new(merge(spec_with_steps(steps), json!({"cycles": 2, "criteria": check(fields.clone())})));
+        let mut world = World::new(merge(spec_with_steps(steps), json!({"cycles": 2, "criteria": check(fields)})));
         for cycle in [1, 2] {
             let key = loop {
                 let has_changed = world.reconcile();
@@ -418,8 +423,9 @@ fn missing_recovery_prevents_success_of_recovery_time_check() {
             let outputs = returning(json!({"injectedAt": world.now.to_rfc3339()})).outputs;
             let running = StepObservation::Running { since: Some(world.now), message: String::new() };
             world.step_observations.insert(key.clone(), running);
-            world.advance_seconds(10);
-            world.finish_step(key, StepResult { outputs, ..StepResult::failed(reason, "") });
+            world.advance_seconds(seconds);
+            let result = failure.map_or_else(|| returning(json!({})), |reason| StepResult::failed(reason, ""));
+            world.finish_step(key, StepResult { outputs, ..result });
         }
         assert_eq!(world.run_for(HOUR).phase, phase, "{}", world.status().message);
     }
