@@ -65,6 +65,7 @@ fn cycle(run: &RunRef, number: u32, noise: &mut Noise) -> CycleRecord {
             started_at: start,
             finished_at: Some(start),
             seconds: Some(seconds),
+            was_suspended: false,
             outcome: Outcome::Succeeded,
             failure: None,
             steps: vec![step("load", "pod", noise, outputs)],

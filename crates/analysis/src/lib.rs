@@ -26,7 +26,7 @@ pub use dependence::{Association, Failures, associations, fisher_exact};
 pub use drift::{Direction, Drift, drifts};
 pub use estimate::Estimate;
 pub use measurement::{Measurement, Range, Samples, growth};
-pub use sample::{QuantileInterval, Spread, percentile, quantile_interval, spread};
+pub use sample::{QuantileInterval, Spread, nearest_rank, percentile, quantile_interval, spread};
 pub use series::{Bucket, Series};
 pub use sketch::{ParseSketchError, Sketch};
 pub use success_rate::{

@@ -31,6 +31,18 @@ pub fn percentile(sorted: &[f64], q: f64) -> Option<f64> {
     Some((low * (1.0 - share) + high * share).max(low).min(high))
 }
 
+/// Returns the smallest value of a sample in ascending order that is at least as large as a share of `q` of all values. Checks use the same
+/// definition, see [`Sketch::quantile`](crate::Sketch::quantile).
+#[expect(
+    clippy::cast_precision_loss,
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the rank lies within the slice"
+)]
+pub fn nearest_rank(sorted: &[f64], q: f64) -> Option<f64> {
+    sorted.get(((q * sorted.len() as f64).ceil() as usize).saturating_sub(1)).copied()
+}
+
 /// Ends of the confidence interval of a percentile. An end is absent if the sample is too small for it.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct QuantileInterval {

@@ -88,7 +88,7 @@ fn phase_record(phase: &PhaseStatus, logs: &BTreeMap<String, LogTail>) -> PhaseR
         finished_at,
         outcome,
         failure,
-        was_suspended: _,
+        was_suspended,
         steps,
     } = phase;
     PhaseRecord {
@@ -97,6 +97,7 @@ fn phase_record(phase: &PhaseStatus, logs: &BTreeMap<String, LogTail>) -> PhaseR
         started_at: *first_started_at,
         finished_at: *finished_at,
         seconds: finished_at.map(|finished| seconds(finished - *first_started_at)),
+        was_suspended: *was_suspended,
         outcome: outcome.unwrap_or(Outcome::Inconclusive),
         failure: failure.as_ref().map(failure_record),
         steps: steps.iter().map(|step| step_record(step, logs)).collect(),

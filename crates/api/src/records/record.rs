@@ -243,6 +243,9 @@ pub struct PhaseRecord {
     /// Time in seconds between the start of the first attempt and the end of the last one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
+    /// Whether a suspension of the run delayed the phase. Reports and checks then ignore the durations of the phase and of its cycle.
+    #[serde(default, skip_serializing_if = "crate::step::is_false")]
+    pub was_suspended: bool,
     /// Outcome of the phase.
     pub outcome: Outcome,
     /// Cause if the phase did not succeed.

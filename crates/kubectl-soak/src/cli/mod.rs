@@ -246,7 +246,10 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
         }
         ClusterCommand::Compare { before, after, json, exit_code } => {
             let (old, new) = (read_records(cluster, &before, None).await?, read_records(cluster, &after, None).await?);
-            [&old, &new].into_iter().for_each(warn_about_missing_records);
+            for (run, records) in [(&before, &old), (&after, &new)] {
+                warn_about_missing_records(records);
+                warn_about_failed_cycles(run, records);
+            }
             let rows =
                 report::compare(&report::series(&old.cycles), &report::series(&new.cycles), report::SIGNIFICANCE);
             if json {
@@ -279,6 +282,14 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
     }
 }
 
+/// Warns that a comparison of durations doesn't show failures.
+fn warn_about_failed_cycles(run: &str, records: &RunRecords) {
+    let failed = records.cycles.iter().filter(|cycle| cycle.outcome == soak_api::status::Outcome::Failed).count();
+    if failed > 0 {
+        warn(format_args!("warning: {failed} of the cycles of run {run} failed; their durations are not compared"));
+    }
+}
+
 /// Returns the summaries of the named runs, or of those that match the selector.
 async fn read_summaries(
     cluster: &Cluster,
@@ -295,6 +306,9 @@ async fn read_summaries(
             )));
         }
     }
+    // A run that is named twice must not count as two runs.
+    let mut seen = std::collections::HashSet::new();
+    runs.retain(|run| seen.insert(run.clone()));
     let mut summaries = Vec::new();
     for run in &runs {
         summaries.extend(final_summary(read_records(cluster, run, None).await)?);

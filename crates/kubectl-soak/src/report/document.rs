@@ -340,6 +340,9 @@ pub struct Report {
     pub metrics: Vec<MetricReport>,
     /// Groups of similar failures, most frequent first.
     pub failures: Vec<FailureGroup>,
+    /// Groups of failures that made their section inconclusive.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inconclusive_failures: Vec<FailureGroup>,
     /// Groups of failures that did not fail their cycle, because a retry succeeded or `continueOnFailure` is set.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tolerated_failures: Vec<FailureGroup>,

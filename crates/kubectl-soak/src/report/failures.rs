@@ -23,13 +23,22 @@ const LOG_LINES: usize = 20;
 
 /// Groups the failures by section, phase, step, reason, injection and message, most frequent first. Numbers in messages are ignored.
 pub(super) fn group_failures(run: &RunRecords) -> Vec<FailureGroup> {
-    let failed = run.sections().filter(|record| record.outcome == Outcome::Failed);
-    let mut groups = group(failed.flat_map(|record| describe_failures(record).map(move |failure| (record, failure))));
+    let mut groups = group_sections(run, Outcome::Failed);
     let ended = run.cycles.iter().filter(|cycle| cycle.outcome != Outcome::Inconclusive).count();
     for group in groups.iter_mut().filter(|group| group.section == SectionKind::Cycle && run.is_complete()) {
         group.share = estimate_share(group.count, ended);
     }
     groups
+}
+
+/// Groups the reasons why sections were inconclusive.
+pub(super) fn group_inconclusive_failures(run: &RunRecords) -> Vec<FailureGroup> {
+    group_sections(run, Outcome::Inconclusive)
+}
+
+fn group_sections(run: &RunRecords, outcome: Outcome) -> Vec<FailureGroup> {
+    let records = run.sections().filter(|record| record.outcome == outcome);
+    group(records.flat_map(|record| describe_failures(record).map(move |failure| (record, failure))))
 }
 
 /// Groups the failures that did not fail their section: attempts before a successful or stopped retry, and steps with `continueOnFailure`.

@@ -70,6 +70,7 @@ pub(super) fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRec
         success_p => report.baseline.as_ref().and_then(|it| it.success_p_value).map(format::p_value),
         hidden_failures => report.failures.len().saturating_sub(MAX_GROUPS),
         failures => report.failures.iter().take(MAX_GROUPS).map(failure_row).collect::<Vec<_>>(),
+        inconclusive => report.inconclusive_failures.iter().take(MAX_GROUPS).map(failure_row).collect::<Vec<_>>(),
         tolerated => report.tolerated_failures.iter().take(MAX_GROUPS).map(failure_row).collect::<Vec<_>>(),
         steps => report.steps.iter().map(|step| context! {
             phase => &step.phase, step => &step.step, ended => step.ended, failed => step.failed, retried => step.retried,

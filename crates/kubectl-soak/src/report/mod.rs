@@ -83,6 +83,7 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
         significance,
         metrics: statistics::describe_metrics(&all, significance),
         failures: failures::group_failures(run),
+        inconclusive_failures: failures::group_inconclusive_failures(run),
         tolerated_failures: failures::group_tolerated_failures(run),
         steps: failures::unreliable_steps(run),
         missing_faults: failures::find_missing_faults(run),

@@ -126,6 +126,7 @@ fn section_record(
             steps.push(inject);
         }
         records.push(PhaseRecord {
+            was_suspended: false,
             name: (*name).into(),
             attempts: 1,
             started_at: time_at(now),

@@ -4,7 +4,12 @@ use std::collections::HashMap;
 
 use chrono::{DateTime, Utc};
 
-use soak_api::{records::CycleRecord, status::Outcome};
+use soak_api::{
+    names::reason,
+    records::CycleRecord,
+    status::{Outcome, OutputValue},
+    step::InjectStep,
+};
 
 /// Maximum number of metrics. Runs have fewer outputs, but tenants can forge records, and the report has statistics and a plot for each metric.
 const MAX_SERIES: usize = 5_000;
@@ -50,17 +55,19 @@ pub(super) fn unit(metric: &str) -> &'static str {
     }
 }
 
-/// Returns all metrics of a run: the durations of successful cycles and phases, then the numeric outputs of finished steps.
+/// Returns all metrics of a run: the durations of successful cycles and phases, then the numeric outputs of finished steps. If a system did
+/// not recover, the time for which the step waited counts as its time to recover.
 ///
 /// The status of the run counts values by the same rules.
 pub fn series(cycles: &[CycleRecord]) -> Vec<Series> {
     let mut all =
         SeriesCollection { started_at: cycles.first().map(|cycle| cycle.started_at), ..SeriesCollection::default() };
     for cycle in cycles.iter().filter(|cycle| cycle.outcome == Outcome::Succeeded) {
-        all.add(cycle, "cycle".to_owned(), cycle.seconds);
+        let was_suspended = cycle.phases.iter().any(|phase| phase.was_suspended);
+        all.add(cycle, "cycle".to_owned(), cycle.seconds.filter(|_| !was_suspended));
     }
     for cycle in cycles {
-        for phase in cycle.phases.iter().filter(|phase| phase.outcome == Outcome::Succeeded) {
+        for phase in cycle.phases.iter().filter(|phase| phase.outcome == Outcome::Succeeded && !phase.was_suspended) {
             all.add(cycle, format!("phases.{}", phase.name), phase.seconds);
         }
     }
@@ -69,6 +76,11 @@ pub fn series(cycles: &[CycleRecord]) -> Vec<Series> {
         for step in steps.filter(|step| step.state.has_run()) {
             for (output, value) in &step.outputs {
                 all.add(cycle, format!("steps.{}.outputs.{output}", step.name), value.as_number());
+            }
+            if step.reason == reason::NOT_RECOVERED {
+                let times = step.outputs.get("injectedAt").and_then(OutputValue::as_time).zip(step.finished_at);
+                let name = format!("steps.{}.outputs.{}", step.name, InjectStep::TIME_TO_RECOVER);
+                all.add(cycle, name, times.map(|(from, to)| (to - from).as_seconds_f64()));
             }
         }
     }

@@ -8,7 +8,7 @@ use super::{
     series::Series,
 };
 use soak_analysis::{
-    Change, Comparison, Direction, Drift, Failures, QuantileInterval, Thresholds, percentile, quantile_interval,
+    Change, Comparison, Direction, Drift, Failures, QuantileInterval, Thresholds, nearest_rank, quantile_interval,
     success_interval,
 };
 use soak_api::{records::Environment, status::CycleCounts};
@@ -36,7 +36,7 @@ fn describe_metric(series: &Series, drift: &Drift) -> Option<MetricReport> {
     let spread = soak_analysis::spread(&sorted)?;
     let at = |q: f64| {
         let QuantileInterval { low, high } = quantile_interval(&series.values, &sorted, q, CONFIDENCE);
-        Estimate { value: percentile(&sorted, q).unwrap_or_default(), low, high }
+        Estimate { value: nearest_rank(&sorted, q).unwrap_or_default(), low, high }
     };
     let outliers = series.cycles.iter().zip(&series.values).filter(|(_, value)| spread.is_outlier(**value));
     Some(MetricReport {

@@ -156,6 +156,45 @@ fn tolerated_failures_are_visible_in_all_formats() {
 }
 
 #[test]
+fn durations_are_those_that_checks_use() {
+    let mut records = run("tonight", SampleOptions::default());
+    records.cycles.truncate(3);
+    for (cycle, seconds) in records.cycles.iter_mut().zip([1.0, 9.0, 500.0]) {
+        cycle.seconds = Some(seconds);
+    }
+    records.cycles[2].phases[0].was_suspended = true;
+    let metric = create_report(&records, None).metrics.remove(0);
+    assert_eq!((metric.name.as_str(), metric.p50.value, metric.max), ("cycle", 1.0, 9.0));
+}
+
+#[test]
+fn missing_recovery_counts_as_time_to_recover() {
+    let mut records = run("tonight", SampleOptions::default());
+    let step = &mut records.cycles[0].phases[0].steps[0];
+    let injected_at = step.finished_at.unwrap() - chrono::TimeDelta::seconds(600);
+    (step.name, step.state, step.reason) = ("kill".into(), StepState::Failed, "NotRecovered".into());
+    step.outputs = [("injectedAt".into(), soak_api::status::OutputValue::Text(injected_at.to_rfc3339()))].into();
+    let series = super::series(&records.cycles[..1]);
+    assert_eq!(series.iter().find(|it| it.name == "steps.kill.outputs.timeToRecoverSeconds").unwrap().values, [600.0]);
+}
+
+#[test]
+fn reports_show_why_cycle_was_inconclusive() {
+    let mut records = run("tonight", SampleOptions::default());
+    let cycle = &mut records.cycles[0];
+    (cycle.outcome, cycle.phases[0].outcome) = (Outcome::Inconclusive, Outcome::Inconclusive);
+    let step = &mut cycle.phases[0].steps[0];
+    (step.state, step.outcome) = (StepState::Failed, Some(Outcome::Inconclusive));
+    (step.reason, step.message) = ("NonZeroExit".into(), "the test data is missing".into());
+    let report = create_report(&records, None);
+    assert!(report.failures.is_empty());
+    let files = render_files(&report, &records, None).unwrap();
+    for name in ["report.html", "report.md"] {
+        assert!(file(&files, name).contains("the test data is missing"), "{name}");
+    }
+}
+
+#[test]
 fn junit_shows_reason_of_run_if_cycles_do_not_explain_verdict() {
     let records = run("tonight", FAILING);
     let mut report = create_report(&records, None);
