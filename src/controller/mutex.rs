@@ -1,9 +1,10 @@
 //! Mutexes of runs. Each is a Lease in the namespace of the run, and its holder is the UID of the run.
 //!
-//! The Lease never expires, so a run keeps its mutex while no operator is running. The Lease has no owner, because a
-//! foreground deletion of the run would delete it before the cleanup. If a run is deleted without releasing its mutex,
-//! the next run takes it over. Each write fails if the Lease has changed, so two operators can't give the mutex to two
-//! runs.
+//! The Lease never expires, so a run keeps its mutex while no operator is running. Each write fails if the Lease has
+//! changed, so two operators can't give the mutex to two runs.
+//!
+//! The Lease has no owner reference. Otherwise, a foreground deletion of the run would delete the Lease before the
+//! cleanup. If a run is deleted without releasing its mutex, the next run takes over the mutex.
 
 use std::collections::{BTreeMap, BTreeSet};
 

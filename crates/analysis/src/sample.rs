@@ -31,8 +31,7 @@ pub fn percentile(sorted: &[f64], q: f64) -> Option<f64> {
     Some((low * (1.0 - share) + high * share).max(low).min(high))
 }
 
-/// Returns the smallest value of a sample in ascending order that is at least as large as a share of `q` of all values. Checks use the same
-/// definition, see [`Sketch::quantile`](crate::Sketch::quantile).
+/// Returns the `q` quantile as checks define it: the value at rank `ceil(q * n)` of a sample in ascending order.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,

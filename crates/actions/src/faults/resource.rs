@@ -157,8 +157,8 @@ fn evaluate(condition: &Condition, object: &DynamicObject) -> Result<bool, ExprE
     condition.evaluate(&Scope::new().with("object", serde_json::to_value(object).unwrap_or_default()))
 }
 
-/// Returns the failure if `failureCondition` is true or can't be evaluated. A missing field counts as false. Before the fault is active,
-/// so does any other error, such as an index into a list that is still empty.
+/// Returns the failure if `failureCondition` is true or can't be evaluated. A missing field counts as false. Until the fault is active, all
+/// other errors also count as false, such as an index into an empty list.
 fn check_failure_condition(
     condition: Option<&Condition>,
     title: &str,
@@ -176,7 +176,8 @@ fn check_failure_condition(
     Some(EntryObservation::Failed { reason: reason.into(), message })
 }
 
-/// Returns the phase of a pod, or the same for an object that creates pods. Returns `None` for other kinds.
+/// Returns the phase of a pod, or an equivalent value for a workload, such as `Running` if it has a ready pod. Returns `None` for other
+/// kinds.
 fn workload_phase(object: &DynamicObject) -> Option<&str> {
     let (types, status) = (object.types.as_ref()?, &object.data["status"]);
     let is_true = |type_: &str| {

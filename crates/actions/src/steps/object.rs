@@ -225,7 +225,7 @@ fn status_summary(object: &Value) -> String {
     })
 }
 
-/// Returns the progress of a workload for messages. Its conditions remain true while old pods are available.
+/// Returns the pod counts of a workload for messages. The condition `Available` doesn't show a stuck rollout, because it counts old pods.
 fn summarize_rollout(object: &Value) -> String {
     let status = &object["status"];
     let count =

@@ -84,7 +84,7 @@ impl FaultSpec for ToxiproxyFault {
         } else if let Some((name, _)) = self.attributes.iter().find(|(_, value)| **value < 0) {
             format!("{name} must not be negative")
         } else if matches!(type_, "latency" | "slow_close" | "slicer") && self.attributes.values().all(|it| *it == 0) {
-            format!("one of these must be greater than 0, or the toxic has no effect: {}", known.join(", "))
+            format!("at least one of the attributes {} must be greater than 0", known.join(", "))
         } else {
             return None;
         };

@@ -23,7 +23,7 @@ pub(super) struct CheckSamples {
     pub(super) divisors: Samples,
     /// 1 for each unusable output, and for each evaluation of a monitor in which an alert condition was true. Other evaluations add 0.
     pub(super) problems: Samples,
-    /// `values`, and the longest possible time of each recovery that was not measured. Unset while all recoveries were measured.
+    /// Samples of `values`, plus the maximum possible duration of each unmeasured recovery. `None` if all recoveries were measured.
     pub(super) worst_case: Option<Samples>,
 }
 

@@ -53,7 +53,7 @@ impl InjectionMachine<'_> {
         self.status.phase = InjectionPhase::Reverting;
     }
 
-    /// Stores why the injection fails after its revert.
+    /// Stores the failure message and emits an event. The injection phase becomes `Failed` when the revert finishes.
     pub(super) fn report_failure(&mut self, failure: &str) {
         self.status.failure_message = text::cut(failure, 1_024);
         let message = format!("{}: {failure}", self.status.termination_reason);

@@ -333,7 +333,7 @@ impl InjectionMachine<'_> {
         self.emit_event(ObjectEventType::Normal, event::INJECTED, message);
     }
 
-    /// Returns the entry of a target on which the fault should be active by now. A deleted object can take its grace period.
+    /// Returns the journal entry of a target whose fault is overdue. Ignores deletions, because they can last for a grace period.
     fn find_stuck_entry(&self) -> Option<&JournalEntry> {
         let is_stuck = |entry: &&JournalEntry| {
             let deletes = matches!(entry.revert, RevertAction::Nothing | RevertAction::Restore { .. });

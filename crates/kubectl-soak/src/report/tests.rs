@@ -156,7 +156,7 @@ fn tolerated_failures_are_visible_in_all_formats() {
 }
 
 #[test]
-fn durations_are_those_that_checks_use() {
+fn durations_use_nearest_rank_and_skip_suspended_cycles() {
     let mut records = run("tonight", SampleOptions::default());
     records.cycles.truncate(3);
     for (cycle, seconds) in records.cycles.iter_mut().zip([1.0, 9.0, 500.0]) {

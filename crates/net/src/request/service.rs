@@ -25,7 +25,7 @@ pub struct ServiceRequest {
     title: String,
     /// Path under which the API server forwards requests to the Service.
     prefix: String,
-    /// Scheme, complete host name without the domain of the cluster, and port number with which pods reach the Service.
+    /// Origin at which pods reach the Service: scheme, host (`NAME.NAMESPACE.svc`) and port number, if known.
     origin: (&'static str, String, Option<u16>),
     path: String,
     method: Method,

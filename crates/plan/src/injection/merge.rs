@@ -423,13 +423,13 @@ pub(super) fn has_remaining_value(before: &Value, after: &Value, reverted: &Valu
         && !removed.is_empty()
         && removed.iter().all(is_missing)
         && after.iter().any(|item| reverted.contains(item));
-    // Many taints and tolerations have the same effect, so it doesn't identify an item that the fault has added.
+    // Many taints and tolerations have the same value in `effect`, so that field doesn't identify an item that the fault added.
     let is_evidence = |(name, _): &&(&str, String)| *name != "effect" || !removed.is_empty();
     has_gap || new.difference(&old).filter(is_evidence).any(|value| kept.contains(value))
 }
 
-/// Returns whether the fault has only added items to a list, and the revert has found them unchanged and has removed them. Items that
-/// resemble them, such as a taint with the same value, then belong to other clients.
+/// Returns whether the fault only added list items and the revert removed those items unchanged. If so, any similar item, such as a taint
+/// with the same value, belongs to another client.
 pub(super) fn has_removed_added_items(before: &Value, after: &Value, unreverted: &Value, reverted: &Value) -> bool {
     let [before, after, unreverted, reverted] =
         [before, after, unreverted, reverted].map(|it| it.as_array().map_or(&[][..], Vec::as_slice));
