@@ -80,6 +80,8 @@ pub fn object_key(object: &TrackedObject) -> String {
 /// must not be deleted. `cycle` is `None` for objects outside of cycles.
 pub fn is_newer_than_status(status: &SoakRunStatus, attempt: u32, cycle: Option<u32>) -> bool {
     let reached = status.current_section.as_ref().map_or(0, |section| section.cycle).max(status.cycles.completed);
+    // A terminating run starts no further cycle. Its last cycle is not counted if the record can't be stored.
+    let reached = if status.termination.is_some() { u32::MAX } else { reached };
     (attempt, cycle.unwrap_or(0)) > (status.attempt, reached)
 }
 
@@ -87,6 +89,16 @@ pub fn is_newer_than_status(status: &SoakRunStatus, attempt: u32, cycle: Option<
 mod tests {
     use super::*;
     use soak_api::status::SectionKind;
+
+    #[test]
+    fn uncounted_cycle_of_terminating_run_is_not_newer_than_status() {
+        let mut status = SoakRunStatus { attempt: 1, ..SoakRunStatus::default() };
+        assert!(is_newer_than_status(&status, 1, Some(1)));
+        let (reason, message, at) = Default::default();
+        status.termination = Some(soak_api::status::Termination { reason, message, at });
+        assert!(!is_newer_than_status(&status, 1, Some(1)));
+        assert!(is_newer_than_status(&status, 2, Some(1)));
+    }
 
     fn key(step: &str, cycle: u32, attempt: u32) -> StepKey {
         StepKey {

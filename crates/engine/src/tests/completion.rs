@@ -290,7 +290,8 @@ fn object_that_each_phase_applies_is_deleted_after_each_phase() {
 #[test]
 fn outdated_status_does_not_delete_newer_objects() {
     let mut world = World::new(json!({"cycles": 3}));
-    let status = world.run_for(HOUR);
+    // Only a run that is not terminating can have started further cycles.
+    let status = soak_api::SoakRunStatus { termination: None, ..world.run_for(HOUR) };
     assert_eq!((status.attempt, status.cycles.completed), (1, 3));
     for (attempt, cycle, later) in
         [(1, Some(3), false), (1, Some(4), true), (1, None, false), (2, None, true), (2, Some(1), true)]
