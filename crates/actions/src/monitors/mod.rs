@@ -201,6 +201,7 @@ async fn run_monitor(
     let plan = Arc::new(plan);
     let mut next_evaluation = Instant::now();
     let mut is_requested = false;
+    let mut waiting_since = None;
     loop {
         let sampled = tokio::select! {
             Ok(()) = requests.changed() => {
@@ -216,9 +217,11 @@ async fn run_monitor(
         let evaluation = evaluation
             .unwrap_or_else(|_| Err(MonitorError("internal error while fetching data; please report this bug".into())));
         next_evaluation = Instant::now() + CHANGE_DELAY;
+        let since = *waiting_since.get_or_insert(started_at);
         let Some(evaluation) = evaluation.transpose() else { continue };
-        // A failure includes the time for which the monitor has waited for a response.
-        let now = if evaluation.is_ok() { clock::now() } else { started_at }.trunc_subsecs(3);
+        waiting_since = None;
+        // A failure includes the time for which the monitor has waited for a response or for a list of its objects.
+        let now = if evaluation.is_ok() { clock::now() } else { since }.trunc_subsecs(3);
         let has_changed = {
             let mut observation = observation.lock();
             let observation = observation.get_or_insert_with(|| MonitorObservation::new(&plan, now));

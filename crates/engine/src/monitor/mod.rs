@@ -92,7 +92,7 @@ pub fn resolve_cluster(monitor: &MonitorPlan, roles: &BTreeMap<String, String>) 
 /// Returns whether a subject is on the cluster that the monitor observes.
 fn is_on_current_cluster(monitor: &MonitorPlan, roles: &BTreeMap<String, String>, subject: &str) -> bool {
     resolve_cluster(monitor, roles)
-        .is_none_or(|cluster| subject.strip_prefix(&cluster).is_some_and(|it| it.starts_with('/')))
+        .is_none_or(|cluster| subject.strip_prefix(&cluster).is_some_and(|it| it.is_empty() || it.starts_with('/')))
 }
 
 /// Resolves the alerts about clusters that their monitors no longer observe after a swap of roles. They must not fail later cycles.
@@ -150,6 +150,13 @@ fn measure_downtime(alerts: &mut Alerts, context: &mut Context<'_>) {
     if let Some((due_at, resumed_at)) = alerts.renew_at.zip(resumed_at) {
         let downtime = (resumed_at.min(context.now) - due_at).num_milliseconds().max(0);
         alerts.downtime_milliseconds = alerts.downtime_milliseconds.saturating_add(downtime);
+        // The failure of a monitor already includes this time.
+        let is_failing =
+            |it: &&Alert| it.alert == reason::MONITOR_FAILED && it.state == AlertState::Firing && it.since <= due_at;
+        for name in alerts.items.iter().filter(is_failing).map(|it| it.monitor.clone()).collect::<Vec<_>>() {
+            let total = &mut monitor_status(alerts, &name).failed_milliseconds;
+            *total = total.saturating_sub(downtime);
+        }
     }
     let interval = ((context.now - first_cycle_at) / 20).clamp(MIN_RENEWAL_INTERVAL, MAX_RENEWAL_INTERVAL);
     context.wake(*alerts.renew_at.insert((context.now + interval).trunc_subsecs(3)));

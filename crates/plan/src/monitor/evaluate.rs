@@ -116,27 +116,26 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
             continue;
         }
         let decides = plan.is_checked || rule.policy != AlertPolicy::Record;
-        match when.evaluate(&scope) {
+        let problem = match when.evaluate(&scope) {
             Ok(true) => {
                 let prefix = sample.map_or_else(String::new, |sample| format!("value {sample}: "));
                 let error = request_error.as_ref().map_or_else(String::new, |error| format!("; {error}"));
                 let cause = format!("{prefix}{}{error}", when.source());
                 matched_rules.push((index, text::cut(&cause, MAX_CAUSE_BYTES)));
+                None
             }
-            Ok(false) => {}
+            Ok(false) => None,
             // Without a sample, conditions on `value` are not met.
             Err(_) if sample.is_none() && needs_value() => {
-                error = error.or_else(|| absence.clone().or(missing_value.clone()).filter(|_| decides));
+                absence.clone().or(missing_value.clone()).filter(|_| decides)
             }
             Err(problem) if problem.is_missing() => {
-                let problem = absence.clone().unwrap_or_else(|| format!("alert {}: {problem}", rule.name));
-                error = error.or(decides.then_some(problem));
+                decides.then(|| absence.clone().unwrap_or_else(|| format!("alert {}: {problem}", rule.name)))
             }
-            Err(problem) => {
-                failed_rules.push(index);
-                error.get_or_insert_with(|| format!("alert {}: {problem}", rule.name));
-            }
-        }
+            Err(problem) => Some(format!("alert {}: {problem}", rule.name)),
+        };
+        failed_rules.extend(problem.is_some().then_some(index));
+        error = error.or(problem);
     }
     SubjectEvaluation { name, sample, usage, matched_rules, failed_rules, error }
 }

@@ -176,6 +176,43 @@ fn downtime_of_operator_counts_as_gap_of_monitor() {
 }
 
 #[test]
+fn downtime_during_failure_of_monitor_counts_once() {
+    let mut monitors = two_monitors();
+    monitors[0]["alerts"][0]["policy"] = "FailCycle".into();
+    let mut world = start(json!({"cycles": 1, "cycleTimeout": "2h", "monitors": monitors}));
+    (1..5).for_each(|seconds| world.evaluate(seconds, None));
+    world.restarted_at = Some(at(60 * 20));
+    world.evaluate(1 + 60 * 20, Some(1.0));
+    let status = world.run_for(HOUR * 2);
+    assert!(status.message.contains("could not be evaluated for 33% of the run"), "{}", status.message);
+}
+
+#[test]
+fn alert_of_service_on_named_cluster_fires() {
+    let http = json!({"service": {"name": "shop", "port": 80}});
+    let alerts = json!([{"name": "High", "when": "value > 10.0"}]);
+    let mut world = start_with_roles(json!([{"name": "m", "cluster": "primary", "http": http, "alerts": alerts}]));
+    world.evaluate_subjects(1, 0, &[(&subject("", 0.0).with_cluster("hub-a").name, 11.0)]);
+    assert_eq!(world.subjects(), [("hub-a", Firing)]);
+}
+
+#[test]
+fn alert_keeps_its_state_if_request_fails() {
+    for when in ["value > 10.0", "response.json.lag > 10"] {
+        let alerts = json!([{"name": "High", "when": when, "policy": "FailCycle"}]);
+        let monitor =
+            json!({"name": "m", "http": {"url": "http://shop"}, "value": "response.json.lag", "alerts": alerts});
+        let mut world = start(json!({"monitors": [monitor]}));
+        for (seconds, value) in [(1, json!({"json": {"lag": 11}})), (2, json!({"error": "refused"}))] {
+            let subject = Subject { name: String::new(), sample: None, value };
+            let result = evaluate(&world.plan().monitors[0], &Scope::new(), vec![subject]);
+            world.observe_monitor(seconds, 0, result);
+            assert_eq!(world.alerts()[0], ("High", Firing), "{when}");
+        }
+    }
+}
+
+#[test]
 fn sample_that_fails_check_survives_restart() {
     let check = json!({"name": "c", "metric": "monitors.m", "statistic": "Max", "max": 5, "accept": {"reason": "r", "until": "2099-01-01", "max": 7}});
     let mut world = start(json!({"cycles": 1, "monitors": two_monitors(), "criteria": {"checks": [check]}}));
