@@ -303,6 +303,38 @@ async fn injection_of_finished_step_attempt_injects_no_fault() {
 }
 
 #[tokio::test]
+async fn fault_is_not_injected_if_run_was_aborted_while_operator_was_down() {
+    let namespace = create_namespace().await;
+    let operator = start_operator(&namespace);
+    let names = ["a", "b", "c", "d", "e", "f"];
+    let api = injections(&namespace);
+    for name in names {
+        let target = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": name});
+        let steps =
+            json!([{"name": "fault", "inject": {"template": {"target": target, "delete": {}, "onNoTarget": "Wait"}}}]);
+        namespace.create_run(name, json!({"cycles": 1, "phases": [{"name": "p", "steps": steps}]})).await;
+    }
+    wait_for("the injections", || async {
+        let all = api.list(&ListParams::default()).await.unwrap().items;
+        let waiting = all.iter().filter_map(|it| it.status.as_ref()).filter(|it| it.reason == "NoMatchingTarget");
+        (waiting.count() == names.len()).then_some(())
+    })
+    .await;
+    drop(operator);
+    for name in names {
+        create_map(&namespace, name).await;
+        let abort = Patch::Merge(json!({"spec": {"abort": true}}));
+        namespace.runs().patch(name, &PatchParams::default(), &abort).await.unwrap();
+    }
+    let _operator = start_operator(&namespace);
+    for name in names {
+        namespace.wait_until(name, "its end", |run| run.status.as_ref().is_some_and(|it| it.phase.is_final())).await;
+        assert!(maps(&namespace).get_opt(name).await.unwrap().is_some(), "{name}");
+    }
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn fault_of_job_fails_with_job_and_ends_with_its_pods() {
     let namespace = create_namespace().await;
     namespace.allow("jobs", json!([{"apiGroups": ["batch"], "resources": ["jobs"], "verbs": ["*"]}])).await;

@@ -17,9 +17,10 @@ use super::{
     },
     InjectionReconciler,
 };
-use soak_api::FailureInjection;
+use soak_api::{FailureInjection, SoakRunStatus, failureinjection::InjectionPhase, status::StepState};
 use soak_net::pages::Pages;
 use soak_plan::{
+    StepKey,
     injection::{ActiveInjection, claims, find_conflict},
     names::attempt_name,
 };
@@ -54,23 +55,39 @@ impl InjectionReconciler<'_> {
     ///
     /// A paused leader or a delayed request can create the injection after the run has given up that attempt and started the next one.
     pub(super) fn find_inactive_step(&self) -> Option<String> {
-        let owner = self.injection.owner_references().first()?;
-        let run = self.ctx.runs.get(&ObjectRef::new(&owner.name).within(&self.injection.namespace()?));
-        let steps = run.filter(|run| run.meta().uid.as_ref() == Some(&owner.uid)).and_then(|run| {
-            // The watch can be behind the last write of the run.
-            match self.ctx.controller.caches.get(&owner.uid).latest(run.meta()) {
-                Some(latest) => latest.status.as_ref().map(live_steps),
-                None => run.parse_status().as_ref().map(live_steps),
-            }
-        });
-        let name = self.injection.name_any();
-        let is_active = steps.iter().flatten().any(|step| attempt_name(&owner.name, &owner.uid, step) == name);
-        (!is_active).then(|| {
+        let run = &self.injection.owner_references().first()?.name;
+        (!self.has_active_step).then(|| {
             format!(
-                "Run {} has no active step for this injection; to inject the fault without the run, remove metadata.ownerReferences",
-                owner.name
+                "Run {run} has no active step for this injection; to inject the fault without the run, remove metadata.ownerReferences"
             )
         })
+    }
+
+    /// Reads the state of the injection's step, and aborts the injection if the step is being stopped. The step sets `spec.abort` too, but
+    /// its service account may have lost the
+    /// permission.
+    pub(super) fn follow_step(&mut self) {
+        let phase = self.injection.status.as_ref().map_or(InjectionPhase::Pending, |status| status.phase);
+        if matches!(phase, InjectionPhase::Pending | InjectionPhase::Injecting | InjectionPhase::Injected) {
+            let state = self.step_state();
+            self.has_active_step = state == Some(StepState::Active);
+            self.injection.spec.abort |= state == Some(StepState::Stopping);
+        }
+    }
+
+    /// Returns the state of the step attempt that created the injection, or `None` if that attempt is neither active nor being stopped.
+    fn step_state(&self) -> Option<StepState> {
+        let owner = self.injection.owner_references().first()?;
+        let run = self.ctx.runs.get(&ObjectRef::new(&owner.name).within(&self.injection.namespace()?))?;
+        if run.meta().uid.as_ref() != Some(&owner.uid) {
+            return None;
+        }
+        let is_own = |step: &StepKey| attempt_name(&owner.name, &owner.uid, step) == self.injection.name_any();
+        // The watch can be behind the last write of the run.
+        match self.ctx.controller.caches.get(&owner.uid).latest(run.meta()) {
+            Some(latest) => find_step_state(latest.status.as_ref()?, latest.metadata.generation, is_own),
+            None => find_step_state(&run.parse_status()?, run.meta().generation, is_own),
+        }
     }
 
     /// Returns the conflict if another injection already affects a field of the journal.
@@ -107,4 +124,15 @@ impl InjectionReconciler<'_> {
         }
         Ok(holders)
     }
+}
+
+/// Returns the state of a live step. Returns `None` if the status is older than the run, which a user may have just aborted or deleted.
+fn find_step_state(
+    status: &SoakRunStatus,
+    generation: Option<i64>,
+    is_own: impl Fn(&StepKey) -> bool,
+) -> Option<StepState> {
+    let key = live_steps(status).into_iter().find(is_own).filter(|_| Some(status.observed_generation) == generation)?;
+    let phase = status.current_section.as_ref()?.phases.iter().find(|phase| phase.name == key.phase)?;
+    phase.steps.iter().find(|step| step.name == key.step).map(|step| step.state)
 }

@@ -562,7 +562,7 @@ impl InjectionMachine<'_> {
         if self.is_deleting() || self.injection.spec.abort {
             return self.finish(
                 InjectionPhase::Recovered,
-                reason::ABORTED,
+                if self.is_deleting() { reason::DELETED } else { reason::ABORTED },
                 "The fault was reverted; the operator did not wait for the recovery",
             );
         }
