@@ -177,9 +177,9 @@ fn remaining_fault_is_reported() {
 }
 
 #[test]
-fn firing_alert_is_sent_once() {
-    let rule = json!({"name": "Down", "when": "response.status == 0"});
-    let monitor = json!({"name": "web", "interval": "1s", "http": {"url": "http://shop"}, "alerts": [rule]});
+fn each_firing_alert_is_sent_once() {
+    let rules = ["Down", "Slow"].map(|name| json!({"name": name, "when": "response.status == 0"}));
+    let monitor = json!({"name": "web", "interval": "1s", "http": {"url": "http://shop"}, "alerts": rules});
     let mut world = world(json!({"monitors": [monitor]})).behavior("say", &[Behavior::Runs]);
     world.settle();
     let plan = world.plan().monitors[0].clone();
@@ -197,7 +197,8 @@ fn firing_alert_is_sent_once() {
         observation.or_insert_with(new).update(now, result, true);
         world.settle();
     }
-    assert_eq!((kinds(&world), world.notifications[0].subject.as_str()), (vec![AlertFiring], "web/Down"));
+    assert_eq!(kinds(&world), [AlertFiring; 2]);
+    assert_eq!(world.notifications.iter().map(|it| &it.subject).collect::<Vec<_>>(), ["web/Down", "web/Slow"]);
 }
 
 #[test]
