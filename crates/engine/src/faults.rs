@@ -52,9 +52,10 @@ pub(super) fn find_active(
     until: DateTime<Utc>,
 ) -> Option<String> {
     let overlaps = |step: &&StepStatus| {
-        // The start of the step counts, because a deleted pod gets no requests long before it has terminated.
+        // The start of the step counts, because a deleted pod gets no requests long before it has terminated. A step that
+        // starts at the end of the period is a consequence of the failure, such as a step of a `finally` phase.
         step.outputs.contains_key("injectedAt")
-            && step.started_at.is_some_and(|at| at <= until)
+            && step.started_at.is_some_and(|at| at < until || at <= from)
             && step.finished_at.is_none_or(|at| at > from)
     };
     injections(plan, section).find(overlaps).map(|step| step.name.clone())

@@ -39,6 +39,9 @@ const TERMINATION_CHECK_TIME: Duration = Duration::from_secs(10);
 /// Maximum duration of the last checks of a fault and of its effect. They delay the revert.
 const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Time after its start within which the operator usually reads the kill switch.
+const STARTUP_TIME: Duration = Duration::from_secs(10);
+
 /// Name of the search for targets in the cached backoffs.
 const FIND_TASK: &str = "find";
 
@@ -335,7 +338,8 @@ impl InjectionReconciler<'_> {
     ) -> TargetSearch {
         if !self.ctx.kill_switch.is_known() {
             let message = "The operator has not read the kill switch yet".into();
-            return TargetSearch::NotYet { reason: reason::HALTED.into(), message };
+            let reason = if self.ctx.started_at.elapsed() < STARTUP_TIME { reason::PENDING } else { reason::HALTED };
+            return TargetSearch::NotYet { reason: reason.into(), message };
         }
         if let Some(message) = self.find_inactive_step() {
             return TargetSearch::NotYet { reason: reason::STEP_NOT_ACTIVE.into(), message };

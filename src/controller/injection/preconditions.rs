@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use kube::{
     Api, Resource, ResourceExt,
-    api::{ListParams, VersionMatch},
+    api::{ListParams, ObjectMeta, VersionMatch},
     runtime::reflector::ObjectRef,
 };
 
@@ -17,10 +17,13 @@ use super::{
     },
     InjectionReconciler,
 };
-use soak_api::{FailureInjection, SoakRunStatus, failureinjection::InjectionPhase, status::StepState};
+use soak_api::{
+    FailureInjection, SoakRunStatus,
+    failureinjection::InjectionPhase,
+    status::{StepState, TrackedObject},
+};
 use soak_net::pages::Pages;
 use soak_plan::{
-    StepKey,
     injection::{ActiveInjection, claims, find_conflict},
     names::attempt_name,
 };
@@ -82,11 +85,11 @@ impl InjectionReconciler<'_> {
         if run.meta().uid.as_ref() != Some(&owner.uid) {
             return None;
         }
-        let is_own = |step: &StepKey| attempt_name(&owner.name, &owner.uid, step) == self.injection.name_any();
+        let name = self.injection.name_any();
         // The watch can be behind the last write of the run.
         match self.ctx.controller.caches.get(&owner.uid).latest(run.meta()) {
-            Some(latest) => find_step_state(latest.status.as_ref()?, latest.metadata.generation, is_own),
-            None => find_step_state(&run.parse_status()?, run.meta().generation, is_own),
+            Some(latest) => find_step_state(latest.status.as_ref()?, &latest.metadata, &name),
+            None => find_step_state(&run.parse_status()?, run.meta(), &name),
         }
     }
 
@@ -126,13 +129,16 @@ impl InjectionReconciler<'_> {
     }
 }
 
-/// Returns the state of a live step. Returns `None` if the status is older than the run, which a user may have just aborted or deleted.
-fn find_step_state(
-    status: &SoakRunStatus,
-    generation: Option<i64>,
-    is_own: impl Fn(&StepKey) -> bool,
-) -> Option<StepState> {
-    let key = live_steps(status).into_iter().find(is_own).filter(|_| Some(status.observed_generation) == generation)?;
+/// Returns the state of the live step that has created an injection. If the run tries to delete the injection, the step counts as being
+/// stopped. Returns `None` if the status is older than the run, which a user may have just aborted or deleted.
+fn find_step_state(status: &SoakRunStatus, run: &ObjectMeta, injection: &str) -> Option<StepState> {
+    let is_injection = |object: &&TrackedObject| object.kind == "FailureInjection" && object.name == injection;
+    if status.tracked_objects.iter().filter(is_injection).any(|object| object.deletion_requested_at.is_some()) {
+        return Some(StepState::Stopping);
+    }
+    let (name, uid) = (run.name.as_ref()?, run.uid.as_ref()?);
+    let key = live_steps(status).into_iter().find(|step| attempt_name(name, uid, step) == injection)?;
     let phase = status.current_section.as_ref()?.phases.iter().find(|phase| phase.name == key.phase)?;
-    phase.steps.iter().find(|step| step.name == key.step).map(|step| step.state)
+    let step = phase.steps.iter().find(|step| step.name == key.step)?;
+    (Some(status.observed_generation) == run.generation).then_some(step.state)
 }

@@ -215,7 +215,10 @@ impl InjectionMachine<'_> {
                 }
             },
             Some(TargetSearch::NotYet { reason, message }) => {
-                self.set_message(reason, message);
+                // After a restart, a short wait must not replace the cause for which the injection can't start.
+                if is_blocking(reason) || !self.is_blocked() {
+                    self.set_message(reason, message);
+                }
                 self.effects.push(InjectionEffect::FindTargets);
             }
             Some(TargetSearch::Rejected { reason, message }) => self.finish(InjectionPhase::Failed, reason, message),
@@ -225,13 +228,16 @@ impl InjectionMachine<'_> {
     /// Ends an injection that was aborted before it started. If it was due, keeps the reason why it could not start.
     fn abort_pending(&mut self) {
         let mut message = "The injection was aborted before it started".to_owned();
-        let was_blocked =
-            ![reason::PENDING, reason::SCHEDULED, reason::STEP_NOT_ACTIVE].contains(&self.status.reason.as_str());
-        if was_blocked && !self.status.message.is_empty() {
+        if self.is_blocked() {
             self.status.failure_message = text::cut(&format!("{}: {}", self.status.reason, self.status.message), 1_024);
             message = format!("{message}; it was waiting because of {}", self.status.failure_message);
         }
         self.finish(InjectionPhase::Skipped, reason::ABORTED, &message);
+    }
+
+    /// Returns whether a pending injection is due, but can't start.
+    fn is_blocked(&self) -> bool {
+        is_blocking(&self.status.reason) && !self.status.message.is_empty()
     }
 
     /// Injects the fault into all targets of the journal.
@@ -635,6 +641,11 @@ impl InjectionMachine<'_> {
     fn emit_event(&mut self, type_: ObjectEventType, reason: &str, message: String) {
         self.effects.push(InjectionEffect::EmitEvent(ObjectEvent { type_, reason: reason.into(), message }));
     }
+}
+
+/// Returns whether the reason of a pending injection is a problem, rather than a normal wait.
+fn is_blocking(reason: &str) -> bool {
+    ![reason::PENDING, reason::SCHEDULED, reason::STEP_NOT_ACTIVE].contains(&reason)
 }
 
 fn describe_missed_target(entry: &JournalEntry) -> String {

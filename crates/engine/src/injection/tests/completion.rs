@@ -437,6 +437,18 @@ fn aborted_injection_keeps_reason_why_it_could_not_start() {
 }
 
 #[test]
+fn wait_for_step_keeps_cause_of_blocked_injection() {
+    let mut world = World::new(&json!({"duration": "4s"}));
+    world.has_finalizer = true;
+    world.reconcile_once();
+    for reason in [reason::PERMISSION_DENIED, reason::STEP_NOT_ACTIVE, reason::PENDING] {
+        let search = Some(TargetSearch::NotYet { reason: reason.into(), message: "cause".into() });
+        let status = world.decide(&InjectionObservations { search, ..Default::default() }).status;
+        assert_eq!(world.injection.status.insert(status).reason, reason::PERMISSION_DENIED);
+    }
+}
+
+#[test]
 fn abort_fails_injection_only_if_it_is_stuck() {
     let mut searching = World::new(&json!({"duration": "4s"}));
     searching.has_finalizer = true;
