@@ -249,6 +249,7 @@ impl Plan {
         let cleanup = parse_section(CLEANUP, cleanup, "spec.cleanup", true, &mut names)?;
         let monitor_memory = estimate_monitor_memory(monitors, &parameters);
         let mut monitors = parse_monitors(monitors, &names)?;
+        criteria::mark_monitors(&mut monitors, setup.iter().chain(&phases).chain(&cleanup), &coverage);
         let criteria = CriteriaPlan::parse(spec, coverage, &phases, &mut monitors)?;
         notifications::check(notifications.as_ref(), &names)?;
         let groups = setup.iter().chain(&phases).chain(&cleanup).flat_map(|phase| &phase.groups);

@@ -201,9 +201,9 @@ async fn run_monitor(
     let plan = Arc::new(plan);
     let mut next_evaluation = Instant::now();
     let mut is_requested = false;
-    let mut waiting_since = None;
+    let (mut is_sample_due, mut waiting_since) = (false, None);
     loop {
-        let sampled = tokio::select! {
+        is_sample_due |= tokio::select! {
             Ok(()) = requests.changed() => {
                 is_requested = true;
                 false
@@ -220,13 +220,19 @@ async fn run_monitor(
         let since = *waiting_since.get_or_insert(started_at);
         let Some(evaluation) = evaluation.transpose() else { continue };
         waiting_since = None;
+        let sampled = std::mem::take(&mut is_sample_due);
         // A failure includes the time for which the monitor has waited for a response or for a list of its objects.
         let now = if evaluation.is_ok() { clock::now() } else { since }.trunc_subsecs(3);
         let has_changed = {
             let mut observation = observation.lock();
             let observation = observation.get_or_insert_with(|| MonitorObservation::new(&plan, now));
             observation.read_at = Some(started_at);
-            observation.update(now, evaluation, sampled)
+            let has_changed = observation.update(now, evaluation, sampled);
+            // A request that has timed out is part of a successful evaluation.
+            if let Some((failed_at, _)) = &mut observation.error {
+                *failed_at = since.trunc_subsecs(3).min(*failed_at);
+            }
+            has_changed
         };
         if std::mem::take(&mut is_requested) || has_changed {
             (ctx.wake)();

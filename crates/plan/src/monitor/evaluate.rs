@@ -96,6 +96,7 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
     // Without a response, `response.error` contains the reason.
     let request_error = value["error"].as_str().filter(|_| matches!(plan.source, Source::Http(_))).map(str::to_owned);
     let is_absent = value.is_null();
+    let has_request_failed = request_error.is_some() || value["status"].as_u64() >= Some(400);
     let mut scope = scope.clone().with(plan.source.variable(), value);
     scope.set("value", sample.map_or(Value::Null, Value::from));
     let mut missing_value = None;
@@ -116,7 +117,11 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
             continue;
         }
         let decides = plan.is_checked || rule.policy != AlertPolicy::Record;
-        let problem = match when.evaluate(&scope) {
+        let result = when.evaluate(&scope);
+        // An object or a successful response can omit a field when the system is healthy again, which must resolve the alert.
+        let is_omitted = !has_request_failed
+            && result.as_ref().is_err_and(|it| it.is_missing() || sample.is_none() && needs_value());
+        let problem = match result {
             Ok(true) => {
                 let prefix = sample.map_or_else(String::new, |sample| format!("value {sample}: "));
                 let error = request_error.as_ref().map_or_else(String::new, |error| format!("; {error}"));
@@ -134,7 +139,7 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
             }
             Err(problem) => Some(format!("alert {}: {problem}", rule.name)),
         };
-        failed_rules.extend(problem.is_some().then_some(index));
+        failed_rules.extend((problem.is_some() && !is_omitted).then_some(index));
         error = error.or(problem);
     }
     SubjectEvaluation { name, sample, usage, matched_rules, failed_rules, error }

@@ -108,7 +108,7 @@ pub struct MonitorPlan {
     pub value: Option<Expression>,
     /// Alert rules. The last one reports a failing monitor.
     pub rules: Vec<RulePlan>,
-    /// Whether a check of the run reads the samples.
+    /// Whether a check, a coverage condition or an assertion reads the samples.
     pub is_checked: bool,
 }
 

@@ -51,7 +51,7 @@ impl CriteriaPlan {
         let checks = parse_checks(&spec.criteria, Metrics { phases, monitors })?;
         check_baseline(spec)?;
         for monitor in monitors {
-            monitor.is_checked = checks.iter().any(|check| check.metric.source.monitor() == Some(&monitor.name));
+            monitor.is_checked |= checks.iter().any(|check| check.metric.source.monitor() == Some(&monitor.name));
         }
         let parsed = Self {
             min_success_rate: parse_fraction(min_success_rate.as_deref(), "spec.criteria.minSuccessRate")?,
@@ -94,6 +94,21 @@ fn parse_checks(
         }
     }
     Ok(all)
+}
+
+/// Marks the monitors that assertions or coverage conditions read.
+pub(super) fn mark_monitors<'a>(
+    monitors: &mut [MonitorPlan],
+    phases: impl Iterator<Item = &'a PhasePlan>,
+    coverage: &'a [CoveragePlan],
+) {
+    let assertions = phases.flat_map(|phase| &phase.steps).flat_map(|step| &step.assertions);
+    let conditions = assertions.map(|it| &it.condition).chain(coverage.iter().map(|it| &it.condition));
+    for reference in conditions.flat_map(Condition::references).filter(|it| it.variable == "monitors") {
+        for monitor in monitors.iter_mut() {
+            monitor.is_checked |= reference.field.is_none_or(|name| name == monitor.name);
+        }
+    }
 }
 
 /// Parses the coverage conditions, which can read all steps and injections of a cycle.

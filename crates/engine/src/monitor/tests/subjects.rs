@@ -197,19 +197,31 @@ fn alert_of_service_on_named_cluster_fires() {
 }
 
 #[test]
-fn alert_keeps_its_state_if_request_fails() {
+fn alert_keeps_its_state_if_request_fails_and_ends_if_field_is_omitted() {
     for when in ["value > 10.0", "response.json.lag > 10"] {
         let alerts = json!([{"name": "High", "when": when, "policy": "FailCycle"}]);
         let monitor =
             json!({"name": "m", "http": {"url": "http://shop"}, "value": "response.json.lag", "alerts": alerts});
         let mut world = start(json!({"monitors": [monitor]}));
-        for (seconds, value) in [(1, json!({"json": {"lag": 11}})), (2, json!({"error": "refused"}))] {
+        for (seconds, value, state) in [
+            (1, json!({"json": {"lag": 11}}), Firing),
+            (2, json!({"error": "refused"}), Firing),
+            (3, json!({"status": 503}), Firing),
+            (4, json!({"status": 200, "json": {}}), Resolved),
+        ] {
             let subject = Subject { name: String::new(), sample: None, value };
             let result = evaluate(&world.plan().monitors[0], &Scope::new(), vec![subject]);
             world.observe_monitor(seconds, 0, result);
-            assert_eq!(world.alerts()[0], ("High", Firing), "{when}");
+            assert_eq!(world.alerts()[0], ("High", state), "{when}");
         }
     }
+}
+
+#[test]
+fn monitor_that_assertion_reads_affects_verdict() {
+    let cleanup = json!([{"name": "calm", "assert": {"conditions": [{"expression": "monitors.m.alerts == 0"}]}}]);
+    let world = start(json!({"monitors": two_monitors(), "cleanup": cleanup}));
+    assert_eq!(world.plan().monitors.iter().map(|it| it.is_checked).collect::<Vec<_>>(), [true, false]);
 }
 
 #[test]
