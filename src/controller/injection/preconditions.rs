@@ -67,8 +67,7 @@ impl InjectionReconciler<'_> {
     }
 
     /// Reads the state of the injection's step, and aborts the injection if the step is being stopped. The step sets `spec.abort` too, but
-    /// its service account may have lost the
-    /// permission.
+    /// its service account may have lost the permission.
     pub(super) fn follow_step(&mut self) {
         let phase = self.injection.status.as_ref().map_or(InjectionPhase::Pending, |status| status.phase);
         if matches!(phase, InjectionPhase::Pending | InjectionPhase::Injecting | InjectionPhase::Injected) {

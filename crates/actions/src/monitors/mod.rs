@@ -228,7 +228,7 @@ async fn run_monitor(
             let observation = observation.get_or_insert_with(|| MonitorObservation::new(&plan, now));
             observation.read_at = Some(started_at);
             let has_changed = observation.update(now, evaluation, sampled);
-            // A request that has timed out is part of a successful evaluation.
+            // If a request has timed out, the evaluation is `Ok`, but its subject has an error.
             if let Some((failed_at, _)) = &mut observation.error {
                 *failed_at = since.trunc_subsecs(3).min(*failed_at);
             }
