@@ -238,14 +238,22 @@ async fn foreground_deletion_executes_cleanup() {
     let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "fixture"}});
     spec["mutex"] = json!({"name": "hubs"});
     spec["setup"] = json!([{"name": "create", "resource": {"manifest": manifest, "successCondition": "true"}}]);
+    let gate = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "gate"});
+    let wait = json!({"name": "gate", "wait": {"objectRef": gate, "successCondition": "object != null"}});
+    spec["cleanup"].as_array_mut().unwrap().insert(0, wait);
     namespace.create_run("fore", spec).await;
     namespace.wait_until("fore", "started its steps", |run| is_running(run, "load") && is_running(run, "one")).await;
     namespace.runs().delete("fore", &DeleteParams::foreground()).await.unwrap();
-    namespace.wait_until("fore", "started its cleanup", |run| is_running(run, "tidy")).await;
+    let is_in_cleanup = |run: &SoakRun| {
+        let section = run.status.as_ref().and_then(|status| status.current_section.as_ref());
+        section.is_some_and(|it| it.section == soak_api::status::SectionKind::Cleanup)
+    };
+    namespace.wait_until("fore", "started its cleanup", is_in_cleanup).await;
     let leases: Api<k8s_openapi::api::coordination::v1::Lease> =
         Api::namespaced(namespace.client.clone(), &namespace.name);
     assert!(leases.get_opt("soak-mutex-hubs").await.unwrap().is_some());
     assert!(maps(&namespace).get_opt("fixture").await.unwrap().is_some());
+    namespace.apply(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "gate"}})).await;
     wait_until_deleted(&namespace, "fore").await;
     assert!(leases.get_opt("soak-mutex-hubs").await.unwrap().is_none());
     assert!(maps(&namespace).get_opt("fixture").await.unwrap().is_none());
