@@ -4,24 +4,28 @@ use chrono::{DateTime, Utc};
 
 use soak_api::{
     names::reason,
-    status::{Failure, Outcome, OutputValue, SectionKind, SectionStatus, StepState, StepStatus},
+    status::{Failure, Outcome, OutputValue, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
     step::Action,
 };
 use soak_plan::{Plan, classify::is_infrastructure};
 
-/// Returns the injections and `inject` steps of a section.
-fn injections<'a>(plan: &'a Plan, section: &'a SectionStatus) -> impl Iterator<Item = &'a StepStatus> {
-    section.phases.iter().flat_map(move |phase| {
+/// Returns the injections and `inject` steps of some phases of a section.
+fn injections<'a>(
+    plan: &'a Plan,
+    section: SectionKind,
+    phases: &'a [PhaseStatus],
+) -> impl Iterator<Item = &'a StepStatus> {
+    phases.iter().flat_map(move |phase| {
         phase.steps.iter().filter(move |step| {
-            plan.step(section.section, &phase.name, &step.name).is_some_and(|it| matches!(it.action, Action::Inject(_)))
+            plan.step(section, &phase.name, &step.name).is_some_and(|it| matches!(it.action, Action::Inject(_)))
         })
     })
 }
 
 /// Returns why a cycle is inconclusive if one of its faults had no effect.
 pub(super) fn check_effects(plan: &Plan, section: &SectionStatus) -> Option<Failure> {
-    let step =
-        injections(plan, section).find(|step| step.outputs.get("hadEffect") == Some(&OutputValue::Bool(false)))?;
+    let step = injections(plan, section.section, &section.phases)
+        .find(|step| step.outputs.get("hadEffect") == Some(&OutputValue::Bool(false)))?;
     (section.section == SectionKind::Cycle).then(|| Failure {
         reason: reason::NO_EFFECT.into(),
         message: format!(
@@ -41,7 +45,9 @@ pub(super) fn explain(plan: &Plan, section: &SectionStatus, failure: &Failure) -
         Some(step) => (step.started_at?, step.finished_at?),
         None => (phase.started_at, phase.finished_at?),
     };
-    find_active(plan, section, from, until)
+    // A `finally` phase can start at the time of the failure, but its faults can't be the cause.
+    let until_failure = section.phases.split_inclusive(|it| it.name == phase.name).next()?;
+    find_overlapping(injections(plan, section.section, until_failure), from, until)
 }
 
 /// Returns the name of an injection whose fault or recovery overlaps with a period.
@@ -51,12 +57,19 @@ pub(super) fn find_active(
     from: DateTime<Utc>,
     until: DateTime<Utc>,
 ) -> Option<String> {
+    find_overlapping(injections(plan, section.section, &section.phases), from, until)
+}
+
+fn find_overlapping<'a>(
+    mut injections: impl Iterator<Item = &'a StepStatus>,
+    from: DateTime<Utc>,
+    until: DateTime<Utc>,
+) -> Option<String> {
     let overlaps = |step: &&StepStatus| {
-        // The start of the step counts, because a deleted pod gets no requests long before it has terminated. A step that
-        // starts at the end of the period is a consequence of the failure, such as a step of a `finally` phase.
+        // The start of the step counts, because a deleted pod gets no requests long before it has terminated.
         step.outputs.contains_key("injectedAt")
-            && step.started_at.is_some_and(|at| at < until || at <= from)
+            && step.started_at.is_some_and(|at| at <= until)
             && step.finished_at.is_none_or(|at| at > from)
     };
-    injections(plan, section).find(overlaps).map(|step| step.name.clone())
+    injections.find(overlaps).map(|step| step.name.clone())
 }

@@ -293,6 +293,36 @@ fn invalid_check_names_field_and_accepted_values() {
 }
 
 #[test]
+fn fault_of_finally_phase_does_not_explain_earlier_failure() {
+    let fault = json!({"name": "kill", "inject": {"template": {"target": {"name": "web"}, "podKill": {}}}});
+    let phases = json!([
+        {"name": "work", "steps": [{"name": "call", "http": {"url": "http://shop"}}]},
+        {"name": "last", "finally": true, "steps": [fault]},
+    ]);
+    let mut world = World::new(json!({"cycles": 1, "phases": phases}));
+    for name in ["call", "kill"] {
+        let key = loop {
+            world.reconcile();
+            if let Some((key, _)) = live_attempts(&world.status()).into_iter().find(|(key, _)| key.step == name) {
+                break key;
+            }
+        };
+        let result = if name == "call" {
+            StepResult::failed("Wrong", "")
+        } else {
+            world
+                .step_observations
+                .insert(key.clone(), StepObservation::Running { since: None, message: String::new() });
+            world.advance_seconds(1);
+            returning(json!({"injectedAt": world.now.to_rfc3339()}))
+        };
+        world.finish_step(key, result);
+    }
+    let counts = world.run_for(HOUR).cycles;
+    assert_eq!((counts.failed, counts.failures_during_faults), (1, 0));
+}
+
+#[test]
 fn faults_explain_failures_and_need_their_effect() {
     let fault = json!({"name": "kill", "inject": {"template": {"target": {"name": "web"}, "podKill": {}}}});
     let steps = spec_with_steps(json!([fault, {"name": "call", "http": {"url": "http://shop"}}]));
