@@ -22,10 +22,14 @@ fn injections<'a>(
     })
 }
 
+/// Returns whether the fault of a step didn't have the effect that its spec expects.
+pub(super) fn had_no_effect(step: &StepStatus) -> bool {
+    step.outputs.get("hadEffect") == Some(&OutputValue::Bool(false))
+}
+
 /// Returns why a cycle is inconclusive if one of its faults had no effect.
 pub(super) fn check_effects(plan: &Plan, section: &SectionStatus) -> Option<Failure> {
-    let step = injections(plan, section.section, &section.phases)
-        .find(|step| step.outputs.get("hadEffect") == Some(&OutputValue::Bool(false)))?;
+    let step = injections(plan, section.section, &section.phases).find(|step| had_no_effect(step))?;
     (section.section == SectionKind::Cycle).then(|| Failure {
         reason: reason::NO_EFFECT.into(),
         message: format!(

@@ -42,6 +42,7 @@ pub(super) fn update(status: &mut SoakRunStatus, context: &mut Context<'_>) {
     state.pending.retain(|notification| !is_settled(notification, context));
     for notification in new {
         add(notification, status.attempt, state);
+        // Otherwise, the next notification would replace this one even below the limit.
         release(false, state, context);
     }
     release(is_final, state, context);

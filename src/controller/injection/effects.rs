@@ -39,7 +39,7 @@ const TERMINATION_CHECK_TIME: Duration = Duration::from_secs(10);
 /// Maximum duration of the last checks of a fault and of its effect. They delay the revert.
 const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Time after its start within which the operator usually reads the kill switch.
+/// Time that the operator usually needs after startup to read the kill switch.
 const STARTUP_TIME: Duration = Duration::from_secs(10);
 
 /// Name of the search for targets in the cached backoffs.

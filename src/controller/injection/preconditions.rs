@@ -129,7 +129,8 @@ impl InjectionReconciler<'_> {
 }
 
 /// Returns the state of the live step that has created an injection. If the run tries to delete the injection, the step counts as being
-/// stopped. Returns `None` if the status is older than the run, which a user may have just aborted or deleted.
+/// stopped. Returns `None` if the status doesn't reflect the run's current generation, because a user may have just aborted or deleted the
+/// run.
 fn find_step_state(status: &SoakRunStatus, run: &ObjectMeta, injection: &str) -> Option<StepState> {
     let is_injection = |object: &&TrackedObject| object.kind == "FailureInjection" && object.name == injection;
     if status.tracked_objects.iter().filter(is_injection).any(|object| object.deletion_requested_at.is_some()) {

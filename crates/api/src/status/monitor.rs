@@ -89,8 +89,8 @@ pub struct MonitorStatus {
     /// Number of alerts that have fired.
     #[serde(default)]
     pub fired: u32,
-    /// Time for which the monitor has failed since the first cycle started, in milliseconds. Excludes a current failure. Downtime of the
-    /// operator during a failure is subtracted, so the value can be negative while the monitor fails.
+    /// Time for which the monitor has failed since the first cycle started, in milliseconds. A failure is added only when it ends, but
+    /// downtime of the operator during that failure is subtracted immediately. The value can therefore be negative until the failure ends.
     #[serde(default)]
     pub failed_milliseconds: i64,
     /// Samples of all recorded cycles, reduced to a limited number and encoded as a string.

@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, Utc};
 
-use crate::totals;
+use crate::{faults, totals};
 use soak_analysis::{Samples, Series, Sketch};
 use soak_api::{
     criteria::Statistic,
@@ -144,8 +144,10 @@ fn read_unmeasured_recoveries(source: &MetricSource, cycle: &SectionStatus) -> S
         && name == InjectStep::TIME_TO_RECOVER
     {
         let is_unmeasured = |it: &&StepStatus| {
-            let had_effect = it.outputs.get("hadEffect") != Some(&OutputValue::Bool(false));
-            it.name == *step && it.state == StepState::Succeeded && had_effect && !it.outputs.contains_key(name)
+            it.name == *step
+                && it.state == StepState::Succeeded
+                && !faults::had_no_effect(it)
+                && !it.outputs.contains_key(name)
         };
         let steps = cycle.phases.iter().flat_map(|phase| &phase.steps).filter(is_unmeasured);
         steps.filter_map(totals::seconds_since_fault).for_each(|seconds| all.merge(&Sketch::of(seconds)));

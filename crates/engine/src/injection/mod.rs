@@ -215,7 +215,7 @@ impl InjectionMachine<'_> {
                 }
             },
             Some(TargetSearch::NotYet { reason, message }) => {
-                // After a restart, a short wait must not replace the cause for which the injection can't start.
+                // An injection waits briefly after the operator restarts. That must not overwrite a reason such as `PermissionDenied`.
                 if is_blocking(reason) || !self.is_blocked() {
                     self.set_message(reason, message);
                 }

@@ -150,7 +150,7 @@ fn measure_downtime(alerts: &mut Alerts, context: &mut Context<'_>) {
     if let Some((due_at, resumed_at)) = alerts.renew_at.zip(resumed_at) {
         let downtime = (resumed_at.min(context.now) - due_at).num_milliseconds().max(0);
         alerts.downtime_milliseconds = alerts.downtime_milliseconds.saturating_add(downtime);
-        // The failure of a monitor already includes this time.
+        // The duration of an ongoing monitor failure includes the downtime, which must count only once.
         let is_failing =
             |it: &&Alert| it.alert == reason::MONITOR_FAILED && it.state == AlertState::Firing && it.since <= due_at;
         for name in alerts.items.iter().filter(is_failing).map(|it| it.monitor.clone()).collect::<Vec<_>>() {

@@ -118,7 +118,8 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
         }
         let decides = plan.is_checked || rule.policy != AlertPolicy::Record;
         let result = when.evaluate(&scope);
-        // An object or a successful response can omit a field when the system is healthy again, which must resolve the alert.
+        // After the system recovers, an object or a successful response can omit the field. A missing field must therefore resolve the
+        // alert.
         let is_omitted = !has_request_failed
             && result.as_ref().is_err_and(|it| it.is_missing() || sample.is_none() && needs_value());
         let problem = match result {

@@ -437,7 +437,7 @@ fn aborted_injection_keeps_reason_why_it_could_not_start() {
 }
 
 #[test]
-fn wait_for_step_keeps_cause_of_blocked_injection() {
+fn blocked_injection_keeps_reason_while_waiting_for_step() {
     let mut world = World::new(&json!({"duration": "4s"}));
     world.has_finalizer = true;
     world.reconcile_once();
