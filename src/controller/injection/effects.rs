@@ -156,7 +156,7 @@ impl InjectionReconciler<'_> {
                 InjectionEffect::CheckFault(index) => {
                     entries.push((index, Task::Check));
                     let is_due = self.status().deadline.is_some_and(|at| at <= soak_net::clock::now());
-                    if (is_due || self.injection.spec.abort)
+                    if (is_due || observations.is_aborted(&self.injection))
                         && !std::mem::replace(&mut observations.has_checked_fault, true)
                     {
                         result = PerformResult::Changed;
@@ -340,9 +340,6 @@ impl InjectionReconciler<'_> {
             let message = "The operator has not read the kill switch yet".into();
             let reason = if self.ctx.started_at.elapsed() < STARTUP_TIME { reason::PENDING } else { reason::HALTED };
             return TargetSearch::NotYet { reason: reason.into(), message };
-        }
-        if let Some(message) = self.find_inactive_step() {
-            return TargetSearch::NotYet { reason: reason::STEP_NOT_ACTIVE.into(), message };
         }
         let identity = self.identity();
         let cluster = match cluster {

@@ -174,8 +174,7 @@ impl Reconciler for InjectionContext {
         };
         let injection = cache.latest(&parsed);
         let span = info_span!("injection", namespace = injection.namespace(), injection = injection.name_any());
-        let reconciler =
-            InjectionReconciler { ctx: self, cache, injection, spec_error, confirmed_at: None, has_active_step: false };
+        let reconciler = InjectionReconciler { ctx: self, cache, injection, spec_error, confirmed_at: None };
         Box::pin(reconciler.reconcile().instrument(span)).await
     }
 
@@ -221,8 +220,6 @@ struct InjectionReconciler<'a> {
     spec_error: Option<PlanError>,
     /// Time of the last request that confirmed that the injection is up to date.
     confirmed_at: Option<Instant>,
-    /// Whether a run has created the injection, and its step is active.
-    has_active_step: bool,
 }
 
 impl InjectionReconciler<'_> {
@@ -233,7 +230,7 @@ impl InjectionReconciler<'_> {
         let seed = self.seed();
         let plan = self.spec_error.take().map_or_else(|| InjectionPlan::parse(&self.injection.spec, &seed), Err);
         self.release_claims();
-        self.follow_step();
+        observations.step = self.observe_step();
         for _ in 0..MAX_ROUNDS {
             let decided_at = Instant::now();
             // The status has times in milliseconds. More precise times would look like a change.

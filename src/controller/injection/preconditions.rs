@@ -54,31 +54,12 @@ impl InjectionReconciler<'_> {
         Ok(())
     }
 
-    /// Returns a message if a run controls the injection, but the step attempt that created it is not active.
-    ///
-    /// A paused leader or a delayed request can create the injection after the run has given up that attempt and started the next one.
-    pub(super) fn find_inactive_step(&self) -> Option<String> {
-        let run = &self.injection.owner_references().first()?.name;
-        (!self.has_active_step).then(|| {
-            format!(
-                "Run {run} has no active step for this injection; to inject the fault without the run, remove metadata.ownerReferences"
-            )
-        })
-    }
-
-    /// Reads the state of the injection's step, and aborts the injection if the step is being stopped. The step sets `spec.abort` too, but
-    /// its service account may have lost the permission.
-    pub(super) fn follow_step(&mut self) {
+    /// Returns the state of the step attempt that created the injection, or `None` if that attempt is not running or the fault has ended.
+    pub(super) fn observe_step(&self) -> Option<StepState> {
         let phase = self.injection.status.as_ref().map_or(InjectionPhase::Pending, |status| status.phase);
-        if matches!(phase, InjectionPhase::Pending | InjectionPhase::Injecting | InjectionPhase::Injected) {
-            let state = self.step_state();
-            self.has_active_step = state == Some(StepState::Active);
-            self.injection.spec.abort |= state == Some(StepState::Stopping);
+        if !matches!(phase, InjectionPhase::Pending | InjectionPhase::Injecting | InjectionPhase::Injected) {
+            return None;
         }
-    }
-
-    /// Returns the state of the step attempt that created the injection, or `None` if that attempt is neither active nor being stopped.
-    fn step_state(&self) -> Option<StepState> {
         let owner = self.injection.owner_references().first()?;
         let run = self.ctx.runs.get(&ObjectRef::new(&owner.name).within(&self.injection.namespace()?))?;
         if run.meta().uid.as_ref() != Some(&owner.uid) {

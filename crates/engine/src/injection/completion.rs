@@ -32,7 +32,7 @@ impl InjectionMachine<'_> {
     pub(super) fn revert_if_interrupted(&mut self) -> bool {
         let reason = if self.is_deleting() {
             reason::DELETED
-        } else if self.injection.spec.abort {
+        } else if self.is_aborted() {
             reason::ABORTED
         } else if self.observations.kill_switch.is_some() {
             reason::HALTED
@@ -149,7 +149,7 @@ impl InjectionMachine<'_> {
         }
         self.status.recovered_at = healthy_at;
         let has_recovery = self.plan.is_ok_and(|plan| plan.recovery.is_some());
-        let ended_by_client = format!("Another client ended the fault {}", self.describe_early_end());
+        let ended_early = format!("The fault ended {}", self.describe_early_end());
         let (reason, message) = match self.status.termination_reason.as_str() {
             "" if self.pending_effect().is_some() => (
                 reason::NO_EFFECT,
@@ -160,7 +160,7 @@ impl InjectionMachine<'_> {
             reason::ABORTED => (reason::ABORTED, "The injection was aborted"),
             reason::DELETED => (reason::DELETED, "The injection was deleted"),
             reason::HALTED => (reason::HALTED, "The kill switch ended the injection"),
-            reason::TARGET_MODIFIED => (reason::TARGET_MODIFIED, ended_by_client.as_str()),
+            reason::TARGET_MODIFIED => (reason::TARGET_MODIFIED, ended_early.as_str()),
             reason => (reason, "The injection ended early"),
         };
         let reverted = match self.status.termination_reason.as_str() {

@@ -18,6 +18,7 @@ use soak_api::{
     failureinjection::{EntryState, HelperTask, InjectionPhase, JournalEntry, NoTargetPolicy, RevertAction},
     fault::Fault,
     names::{FINALIZER, event, reason},
+    status::StepState,
     text,
 };
 use soak_plan::{
@@ -45,6 +46,8 @@ const EFFECT_CHECK_INTERVAL: TimeDelta = TimeDelta::milliseconds(500);
 const REVERT_FAILURE_TIME: TimeDelta = TimeDelta::minutes(1);
 /// Time that the operator tries to revert a fault on a cluster after its credentials changed to another cluster.
 const REPLACED_CLUSTER_TIMEOUT: TimeDelta = TimeDelta::minutes(15);
+/// Interval in which a pending injection checks whether its step has become active.
+const STEP_CHECK_INTERVAL: TimeDelta = TimeDelta::milliseconds(500);
 
 /// Next status of an injection and the effects to perform.
 pub type InjectionDecision = Decision<FailureInjectionStatus, InjectionEffect>;
@@ -154,7 +157,7 @@ impl InjectionMachine<'_> {
             Err(error) => return self.finish(InjectionPhase::Failed, reason::INVALID_SPEC, &error.to_string()),
         };
         self.status.fault = plan.title();
-        if self.injection.spec.abort {
+        if self.is_aborted() {
             return self.abort_pending();
         }
         let queued = self.status.queued_at.unwrap_or(self.now);
@@ -177,6 +180,9 @@ impl InjectionMachine<'_> {
         }
         if let Some(cause) = &self.observations.kill_switch {
             return self.set_message(reason::HALTED, cause);
+        }
+        if self.waits_for_step() {
+            return;
         }
         if let Some(cause) = &self.observations.yield_reason {
             self.set_message(reason::CONFLICT, cause);
@@ -215,13 +221,31 @@ impl InjectionMachine<'_> {
                 }
             },
             Some(TargetSearch::NotYet { reason, message }) => {
-                // An injection waits briefly after the operator restarts. That must not overwrite a reason such as `PermissionDenied`.
-                if is_blocking(reason) || !self.is_blocked() {
-                    self.set_message(reason, message);
-                }
+                self.set_waiting_message(reason, message);
                 self.effects.push(InjectionEffect::FindTargets);
             }
             Some(TargetSearch::Rejected { reason, message }) => self.finish(InjectionPhase::Failed, reason, message),
+        }
+    }
+
+    /// Returns whether a run controls the injection, but the step attempt that created it is not active.
+    ///
+    /// A paused leader or a delayed request can create the injection after the run has given up that attempt and started the next one.
+    fn waits_for_step(&mut self) -> bool {
+        let owner = self.injection.metadata.owner_references.iter().flatten().next();
+        let Some(run) = owner.filter(|_| self.observations.step != Some(StepState::Active)) else { return false };
+        let message = format!(
+            "Run {} has no active step for this injection; to inject the fault without the run, remove metadata.ownerReferences",
+            run.name
+        );
+        self.set_waiting_message(reason::STEP_NOT_ACTIVE, &message);
+        !self.has_reached(self.now + STEP_CHECK_INTERVAL)
+    }
+
+    /// Records why the injection waits. Keeps a reason such as `PermissionDenied` during the brief wait after the operator restarts.
+    fn set_waiting_message(&mut self, reason: &str, message: &str) {
+        if is_blocking(reason) || !self.is_blocked() {
+            self.set_message(reason, message);
         }
     }
 
@@ -295,7 +319,7 @@ impl InjectionMachine<'_> {
         if let Some((reason, message)) = failure {
             return self.start_reverting(&reason, Some(&message));
         }
-        if let Some(entry) = self.find_stuck_entry().filter(|_| self.injection.spec.abort) {
+        if let Some(entry) = self.find_stuck_entry().filter(|_| self.is_aborted()) {
             return self.start_reverting(reason::ABORTED, Some(&describe_missed_target(entry)));
         }
         if self.revert_if_interrupted() {
@@ -377,8 +401,7 @@ impl InjectionMachine<'_> {
     fn advance_injected(&mut self) {
         // The result of an aborted injection must not depend on the time of its latest check.
         let is_urgent = self.is_deleting() || self.observations.kill_switch.is_some();
-        if self.injection.spec.abort && !is_urgent && self.is_ended_by_revert() && !self.observations.has_checked_fault
-        {
+        if self.is_aborted() && !is_urgent && self.is_ended_by_revert() && !self.observations.has_checked_fault {
             return self.check_fault();
         }
         for observation in self.observations.entries.values() {
@@ -565,7 +588,7 @@ impl InjectionMachine<'_> {
 
     /// Waits until the system is healthy after the fault was reverted.
     fn advance_recovering(&mut self) {
-        if self.is_deleting() || self.injection.spec.abort {
+        if self.is_deleting() || self.is_aborted() {
             return self.finish(
                 InjectionPhase::Recovered,
                 if self.is_deleting() { reason::DELETED } else { reason::ABORTED },
@@ -618,6 +641,10 @@ impl InjectionMachine<'_> {
             self.effects.push(InjectionEffect::CheckEffect);
             self.has_reached(self.now + EFFECT_CHECK_INTERVAL);
         }
+    }
+
+    fn is_aborted(&self) -> bool {
+        self.observations.is_aborted(self.injection)
     }
 
     fn is_deleting(&self) -> bool {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 
 use crate::{ObjectEvent, observations::MAX_OBSERVED_MESSAGE};
-use soak_api::{failureinjection::JournalEntry, text};
+use soak_api::{FailureInjection, failureinjection::JournalEntry, status::StepState, text};
 
 /// Result of [`InjectionEffect::FindTargets`].
 #[derive(Clone, Debug, PartialEq)]
@@ -171,6 +171,15 @@ pub struct InjectionObservations {
     pub yield_reason: Option<String>,
     /// Message of the kill switch. While it is set, no fault is injected and all faults are reverted.
     pub kill_switch: Option<String>,
+    /// State of the step attempt that created the injection. Unset if that attempt is not running, or if the fault has ended.
+    pub step: Option<StepState>,
+}
+
+impl InjectionObservations {
+    /// Returns whether an injection is aborted. A stopping step also counts, because it may no longer have permission to set `spec.abort`.
+    pub fn is_aborted(&self, injection: &FailureInjection) -> bool {
+        injection.spec.abort || self.step == Some(StepState::Stopping)
+    }
 }
 
 /// Operation that the controller performs after it has stored the status.

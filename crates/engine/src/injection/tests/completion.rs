@@ -1,11 +1,13 @@
 //! Tests of the start and of early ends of injections.
 
 use super::{messages::journal_entries, *};
+use crate::injection::{STEP_CHECK_INTERVAL, decide};
 use soak_api::{
     ConditionStatus, condition,
     failureinjection::{JournalEntry, RevertAction, ToxicRef},
+    status::StepState,
 };
-use soak_plan::injection::{EntryObservation, RecoveryState, TargetSearch};
+use soak_plan::injection::{EntryObservation, InjectionPlan, RecoveryState, TargetSearch};
 
 #[test]
 fn interrupted_injection_reverts_fault_without_waiting_for_recovery() {
@@ -69,7 +71,7 @@ fn terminating_injection_is_not_deleted_again() {
 #[test]
 fn fault_that_another_client_reverts_ends_its_injection() {
     for (act, reason, state, message) in [
-        (Event::ChangeField, reason::TARGET_MODIFIED, EntryState::Superseded, "Another client ended the fault"),
+        (Event::ChangeField, reason::TARGET_MODIFIED, EntryState::Superseded, "The fault ended"),
         // A replaced target is part of the recovery.
         (Event::DeleteTarget, reason::RECOVERED, EntryState::TargetDeleted, "The fault has ended; ConfigMap settings"),
         (Event::ReplaceTarget, reason::RECOVERED, EntryState::TargetDeleted, "The fault has ended; ConfigMap settings"),
@@ -296,7 +298,7 @@ fn irreversible_fault_is_reported_as_left_behind() {
 
 #[test]
 fn event_and_message_name_change_of_other_client_that_ended_fault() {
-    let message = "Another client ended the fault before its deadline; ConfigMap settings: changed";
+    let message = "The fault ended before its deadline; ConfigMap settings: changed";
     for act in [None, Some(Event::Abort)] {
         let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
         world.apply(Event::ChangeField);
@@ -417,7 +419,7 @@ fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
         assert_eq!(world.decide(&observations).status.termination_reason, reason::TARGET_MODIFIED);
     }
     let message = world.decide(&observations).status.message;
-    assert!(message.starts_with("Another client ended the fault while the operator was down, possibly"), "{message}");
+    assert!(message.starts_with("The fault ended while the operator was down, possibly"), "{message}");
 }
 
 #[test]
@@ -570,4 +572,20 @@ fn target_that_disappeared_while_operator_was_down_has_no_time_to_recover() {
         let status = world.decide(&InjectionObservations { interrupted_at, ..entry(deleted) }).status;
         assert_eq!((status.phase, status.time_to_recover_seconds.is_none()), (InjectionPhase::Recovered, was_down));
     }
+}
+
+#[test]
+fn injection_of_run_follows_its_step() {
+    let world = World::new(&json!({"duration": "1h"}));
+    let mut injection = world.injection.clone();
+    let owner = json!([{"apiVersion": "soak.dev/v1alpha1", "kind": "SoakRun", "name": "nightly", "uid": "u"}]);
+    injection.metadata.owner_references = serde_json::from_value(owner).unwrap();
+    injection.metadata.finalizers = Some(vec![soak_api::names::FINALIZER.into()]);
+    let plan = InjectionPlan::parse(&injection.spec, "seed").unwrap();
+    let decide = |step| decide(Ok(&plan), &injection, &InjectionObservations { step, ..Default::default() }, world.now);
+    let waiting = decide(None);
+    assert_eq!((waiting.status.reason.as_str(), waiting.effects), (reason::STEP_NOT_ACTIVE, Vec::new()));
+    assert_eq!(waiting.wake_at, Some(world.now + STEP_CHECK_INTERVAL));
+    assert_eq!(decide(Some(StepState::Active)).effects, [InjectionEffect::FindTargets]);
+    assert_eq!(decide(Some(StepState::Stopping)).status.reason, reason::ABORTED);
 }
