@@ -31,10 +31,11 @@ pub(super) fn is_ready(object: &Value) -> bool {
         }
         ("apps", "StatefulSet") => {
             let partition = spec["updateStrategy"]["rollingUpdate"]["partition"].as_i64().unwrap_or(0);
-            let updated = if partition > 0 {
-                count("updatedReplicas") >= wanted - partition
+            // A rollback makes the revisions equal at once, while pods of the abandoned revision still run.
+            let updated = if status["currentRevision"] == status["updateRevision"] {
+                all(&["updatedReplicas"])
             } else {
-                status["currentRevision"] == status["updateRevision"]
+                partition > 0 && count("updatedReplicas") >= wanted - partition
             };
             let ready = if spec["minReadySeconds"].as_i64() > Some(0) { "availableReplicas" } else { "readyReplicas" };
             // With `OnDelete`, users decide when each pod is updated.
@@ -143,6 +144,7 @@ mod tests {
                 ("/status/readyReplicas", json!(2), false),
                 ("/status/replicas", json!(4), false),
                 ("/status/currentRevision", json!("a"), false),
+                ("/status/updatedReplicas", json!(2), false),
                 ("/spec/minReadySeconds", json!(10), false),
             ],
         );
@@ -155,6 +157,8 @@ mod tests {
             &partitioned,
             &[("/status/updatedReplicas", json!(1), true), ("/status/updatedReplicas", json!(0), false)],
         );
+        let rolled_back = with(partitioned.clone(), "/status/currentRevision", json!("b"));
+        check(&rolled_back, &[("/status/updatedReplicas", json!(2), false)]);
         let manual = with(partitioned, "/spec/updateStrategy", json!({"type": "OnDelete"}));
         check(&manual, &[("/status/updatedReplicas", json!(0), true), ("/status/readyReplicas", json!(2), false)]);
     }
