@@ -72,6 +72,10 @@ enum CliError {
         "soakrun \"{name}\" has already finished: {phase}; to start the next attempt, use `kubectl soak rerun {name}`"
     )]
     Finished { name: String, phase: &'static str },
+    #[error(
+        "soakrun \"{name}\" has not started its next attempt yet; to read the previous one, use --attempt {attempt}"
+    )]
+    RerunPending { name: String, attempt: u32 },
     #[error("{0}")]
     InvalidRun(String),
     #[error("failed to write {path}: {source}")]
@@ -517,12 +521,15 @@ async fn read_records(cluster: &Cluster, name: &str, attempt: Option<u32>) -> Re
 
 /// Returns the records for a report. If a run attempt has ended before its first step, its status contains the verdict.
 async fn read_report_records(cluster: &Cluster, name: &str, attempt: Option<u32>) -> Result<RunRecords, CliError> {
-    let error = match read_records(cluster, name, attempt).await {
+    let run = cluster.get_run(name).await?;
+    let status = run.status.clone().unwrap_or_default();
+    if attempt.is_none() && status.phase.is_final() && status.rerun_token != run.spec.rerun_token {
+        return Err(CliError::RerunPending { name: name.to_owned(), attempt: status.attempt });
+    }
+    let error = match Box::pin(read_records(cluster, name, attempt)).await {
         Err(error @ CliError::NoRecords(_)) => error,
         records => return records,
     };
-    let run = cluster.get_run(name).await?;
-    let status = run.status.clone().unwrap_or_default();
     if !status.phase.is_final() || attempt.is_some_and(|attempt| attempt != status.attempt) {
         return Err(error);
     }
@@ -587,6 +594,16 @@ mod tests {
         status.phase = RunPhase::Running;
         let error = read_report_records(&cluster_with_run(&status), "nightly", None).await.unwrap_err().to_string();
         assert!(error.contains("wait until its first cycle has finished"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn report_is_not_about_previous_attempt_while_rerun_is_pending() {
+        let rerun_token = Some("old".into());
+        let status = SoakRunStatus { phase: RunPhase::Succeeded, attempt: 1, rerun_token, ..SoakRunStatus::default() };
+        let cluster = cluster_with_run(&status);
+        let error = read_report_records(&cluster, "nightly", None).await.unwrap_err().to_string();
+        assert!(error.ends_with("to read the previous one, use --attempt 1"), "{error}");
+        assert_eq!(read_report_records(&cluster, "nightly", Some(1)).await.unwrap().cycles.len(), 1);
     }
 
     #[tokio::test]
