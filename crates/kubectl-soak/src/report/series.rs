@@ -66,14 +66,18 @@ pub fn series(cycles: &[CycleRecord]) -> Vec<Series> {
         let was_suspended = cycle.phases.iter().any(|phase| phase.was_suspended);
         all.add(cycle, "cycle".to_owned(), cycle.seconds.filter(|_| !was_suspended));
     }
-    for cycle in cycles {
+    // The values of an unaffected system would hide those under the fault.
+    let had_effect = |cycle: &CycleRecord| cycle.failure.as_ref().is_none_or(|it| it.reason != reason::NO_EFFECT);
+    for cycle in cycles.iter().filter(|cycle| had_effect(cycle)) {
         for phase in cycle.phases.iter().filter(|phase| phase.outcome == Outcome::Succeeded && !phase.was_suspended) {
             all.add(cycle, format!("phases.{}", phase.name), phase.seconds);
         }
     }
     for cycle in cycles {
         let steps = cycle.phases.iter().flat_map(|phase| &phase.steps);
-        for step in steps.filter(|step| step.state.has_run()) {
+        for step in
+            steps.filter(|step| step.state.has_run() && (had_effect(cycle) || step.outputs.contains_key("injectedAt")))
+        {
             for (output, value) in &step.outputs {
                 all.add(cycle, format!("steps.{}.outputs.{output}", step.name), value.as_number());
             }

@@ -168,6 +168,16 @@ fn durations_use_nearest_rank_and_skip_suspended_cycles() {
 }
 
 #[test]
+fn cycle_whose_fault_had_no_effect_is_not_measured() {
+    let mut cycle = run("tonight", SampleOptions::default()).cycles.remove(0);
+    assert!(!super::series(std::slice::from_ref(&cycle)).is_empty());
+    cycle.outcome = Outcome::Inconclusive;
+    cycle.failure = Some(soak_api::status::Failure { reason: "NoEffect".into(), ..Default::default() });
+    cycle.phases.iter_mut().flat_map(|phase| &mut phase.steps).for_each(|step| drop(step.outputs.remove("injectedAt")));
+    assert_eq!(super::series(&[cycle]), []);
+}
+
+#[test]
 fn missing_recovery_counts_as_time_to_recover() {
     let mut records = run("tonight", SampleOptions::default());
     let step = &mut records.cycles[0].phases[0].steps[0];
