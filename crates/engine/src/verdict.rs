@@ -116,7 +116,12 @@ fn describe_missing_faults(plan: &Plan, status: &SoakRunStatus) -> String {
     // The metrics have only the outputs of the last attempt.
     let name = |step: &StepPlan| format!("{}{}", step.path, if step.retry.is_some() { " (last attempt)" } else { "" });
     let names: Vec<String> = missing.map(name).take(5).collect();
-    let problem = if status.cycles.failed == 0 { "never injected" } else { "not injected or not reverted" };
+    // A step that fails can end before its fault is reverted.
+    let problem = if status.cycles.failed == 0 {
+        "never injected"
+    } else {
+        "not injected, or not reverted before their step ended"
+    };
     if names.is_empty() { String::new() } else { format!("; faults that were {problem}: {}", names.join(", ")) }
 }
 

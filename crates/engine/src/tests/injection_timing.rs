@@ -64,7 +64,10 @@ fn fault_that_is_not_reverted_counts_as_injected() {
     world.settle();
     assert_eq!(world.step("fault").outputs["injectedAt"], OutputValue::Text(injected_at.to_rfc3339()));
     let message = world.run_for(HOUR).message;
-    assert!(message.ends_with("faults that were not injected or not reverted: fault"), "{message}");
+    assert!(
+        message.ends_with("faults that were not injected, or not reverted before their step ended: fault"),
+        "{message}"
+    );
 }
 
 #[test]
