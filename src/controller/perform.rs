@@ -250,7 +250,9 @@ async fn run_step_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, ke
             (started.observation, started.handle)
         }
     };
-    let observation = redactor.redact_observation(observation);
+    let has_items = plan.section(key.section).iter().any(|phase| phase.iterates_over(&key.step));
+    let observation =
+        redactor.redact_observation(if has_items { redactor.check_items(observation) } else { observation });
     let is_unknown = handle.is_none()
         && !matches!(
             observation,

@@ -21,9 +21,9 @@ use tracing::warn;
 
 use super::{ControllerContext, observe::run_identity};
 use soak_actions::steps::RunIdentity;
-use soak_api::{SoakRun, SoakRunSpec, limits, records::digest, status::OutputValue, text};
+use soak_api::{SoakRun, SoakRunSpec, limits, names::reason, records::digest, status::OutputValue, text};
 use soak_net::{cluster::object::is_path_segment, fair::FairSemaphore, memory::CacheMemory};
-use soak_plan::{StepObservation, observations::MAX_OBSERVED_MESSAGE};
+use soak_plan::{StepObservation, StepResult, observations::MAX_OBSERVED_MESSAGE};
 
 /// Replacement for a value.
 const REDACTED: &str = "[redacted]";
@@ -236,6 +236,21 @@ impl Redactor {
         }
     }
 
+    /// Fails a `list` step if a listed name contains the value of a Secret. Otherwise, `forEach` would use redacted names, which no object
+    /// has.
+    pub fn check_items(&self, observation: StepObservation) -> StepObservation {
+        if let StepObservation::Finished(result) = &observation
+            && let Some(OutputValue::Text(names)) = result.outputs.get("names")
+            && let Some(name) = names.split(',').find(|name| self.redact((*name).to_owned()) != *name)
+        {
+            let problem = format!(
+                "the name `{name}` contains the value of a Secret that the spec names, so forEach can't use it; change the name or the value"
+            );
+            return StepObservation::Finished(StepResult::failed(reason::INVALID, problem));
+        }
+        observation
+    }
+
     /// Replaces the values in an observation of a step, and shortens its message. A message can quote a megabyte from a server, and
     /// the observations of all steps are in memory together.
     pub fn redact_observation(&self, seen: StepObservation) -> StepObservation {
@@ -365,7 +380,6 @@ mod tests {
     use super::*;
     use crate::controller::test_operator::{self, MEMORY};
     use soak_net::memory::BUDGET;
-    use soak_plan::StepResult;
 
     #[test]
     fn values_are_redacted_in_each_encoding() {
@@ -383,6 +397,21 @@ mod tests {
             unreachable!("the step has finished")
         };
         assert!(!format!("{end:?}").contains("canary"), "{end:?}");
+    }
+
+    #[test]
+    fn list_fails_if_name_would_be_redacted() {
+        let redactor = Redactor::new([ByteString(b"postgres".to_vec())]);
+        let failure = |names: &str| {
+            let outputs = [("names".to_owned(), OutputValue::Text(names.into()))].into();
+            let list = StepObservation::Finished(StepResult { outputs, ..StepResult::succeeded() });
+            let StepObservation::Finished(result) = redactor.redact_observation(redactor.check_items(list)) else {
+                unreachable!("the step has finished")
+            };
+            result.failure
+        };
+        assert_eq!(failure("db-0,db-1"), None);
+        assert!(failure("db-0,postgres-0").unwrap().message.starts_with("the name `[redacted]-0` contains"));
     }
 
     #[test]

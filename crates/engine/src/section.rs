@@ -269,11 +269,13 @@ fn finish(section: &mut SectionStatus, plan: &Plan, status: &SoakRunStatus, cont
     section.failure = failure;
 }
 
-/// Returns why a cycle is inconclusive if none of its steps ran. Steps of phases with `finally` don't count, because they test nothing.
+/// Returns why a cycle is inconclusive if none of its steps ran. Steps of phases with `finally` and lists for `forEach` don't count,
+/// because they test nothing.
 fn check_executed(plans: &[PhasePlan], section: &SectionStatus) -> Option<Failure> {
     let is_test = |phase: &&PhaseStatus| plans.iter().any(|plan| plan.name == phase.name && !plan.finally);
     let mut steps = section.phases.iter().filter(is_test).flat_map(|phase| &phase.steps);
-    let is_skipped = steps.all(|step| step.state == StepState::Skipped);
+    let is_skipped =
+        steps.all(|step| step.state == StepState::Skipped || plans.iter().any(|plan| plan.iterates_over(&step.name)));
     (section.section == SectionKind::Cycle && is_skipped).then(|| Failure {
         reason: reason::ALL_STEPS_SKIPPED.into(),
         message: "no step ran, so the cycle did not test the system".into(),

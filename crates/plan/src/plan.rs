@@ -127,6 +127,11 @@ pub struct PhasePlan {
 }
 
 impl PhasePlan {
+    /// Returns whether a step of the phase runs for each object of the `list` step with this name.
+    pub fn iterates_over(&self, name: &str) -> bool {
+        self.steps.iter().any(|step| matches!(&step.item, Some(StepItem::Object { list, .. }) if list == name))
+    }
+
     /// Returns the failed step that ends the phase. A parallel group without `failFast` finishes first.
     pub fn find_failed_step<'s>(&self, steps: &'s [StepStatus]) -> Option<&'s StepStatus> {
         let has_finished = |group: &StepGroup| steps[group.steps.clone()].iter().all(|step| step.state.is_final());

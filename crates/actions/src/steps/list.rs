@@ -22,12 +22,15 @@ use soak_net::{
 };
 use soak_plan::observations::StepResult;
 
+/// Maximum number of terminating objects that a `list` step can match.
+const MAX_TERMINATING: usize = 256;
+
 impl StepKind for ListStep {
     const PERMISSIONS: &'static str = "`list` on the kind of the objects";
 
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         match list(self, ctx).await {
-            Ok(names) => StartedStep::finished(result(&names, self.limit)),
+            Ok((names, terminating)) => StartedStep::finished(result(&names, terminating, self.limit)),
             Err(error) => error.into_started_step().await,
         }
     }
@@ -41,8 +44,8 @@ impl StepKind for ListStep {
     }
 }
 
-/// Returns the sorted names of the objects, with at most one more than the limit.
-async fn list(step: &ListStep, ctx: &StepContext<'_>) -> Result<Vec<String>, ObjectError> {
+/// Returns the sorted names of the objects that are not being deleted, and the number of the others. Stops soon after the limit.
+async fn list(step: &ListStep, ctx: &StepContext<'_>) -> Result<(Vec<String>, usize), ObjectError> {
     let invalid = |problem: String| {
         ObjectError::Invalid(StepResult::failed(reason::INVALID, format!("{}: {problem}", ctx.step.field)))
     };
@@ -58,19 +61,27 @@ async fn list(step: &ListStep, ctx: &StepContext<'_>) -> Result<Vec<String>, Obj
     let client = ctx.client().map_err(ObjectError::Request)?;
     let kind = ctx.cluster.kinds.get(&client, &group_version_kind(&api_version, &kind)).await;
     let api = kind.map_err(ObjectError::Request)?.api(client, &namespace);
-    let limit = usize::try_from(step.limit).unwrap_or(usize::MAX).saturating_add(1);
-    let mut pages = Pages::new(&api, ListParams::default().labels_from(&selector), limit);
-    let mut names = Vec::new();
-    while let Some(page) = pages.next_metadata().await.map_err(|error| ObjectError::Request(classify(&error)))? {
+    let limit = usize::try_from(step.limit).unwrap_or_default();
+    let mut pages = Pages::new(&api, ListParams::default().labels_from(&selector), limit + MAX_TERMINATING + 1);
+    let (mut names, mut terminating) = (Vec::new(), 0);
+    while names.len() <= limit
+        && let Some(mut page) = pages.next_metadata().await.map_err(|error| ObjectError::Request(classify(&error)))?
+    {
+        terminating += page.extract_if(.., |object| object.metadata.deletion_timestamp.is_some()).count();
         // Names in Kubernetes have at most 253 bytes, but the server of a tenant can return any string.
         names.extend(page.iter().map(|object| text::cut(&object.name_any(), 253)));
     }
     names.sort_unstable();
-    Ok(names)
+    Ok((names, terminating))
 }
 
-fn result(names: &[String], limit: u32) -> StepResult {
-    let count = i64::try_from(names.len()).unwrap_or(i64::MAX);
+fn result(names: &[String], terminating: usize, limit: u32) -> StepResult {
+    if terminating > MAX_TERMINATING {
+        let problem =
+            format!("more than {MAX_TERMINATING} matching objects are being deleted; use a narrower selector");
+        return StepResult::failed(reason::TOO_MANY_OBJECTS, problem);
+    }
+    let [count, terminating] = [names.len(), terminating].map(|it| i64::try_from(it).unwrap_or(i64::MAX));
     if count > i64::from(limit) {
         let problem = format!("more than {limit} objects match; use a narrower selector, or a higher limit");
         return StepResult::failed(reason::TOO_MANY_OBJECTS, problem);
@@ -81,7 +92,11 @@ fn result(names: &[String], limit: u32) -> StepResult {
             format!("the name `{name}` contains a comma; use a selector that excludes it"),
         );
     }
-    let outputs = [("count", OutputValue::Integer(count)), ("names", OutputValue::Text(names.join(",")))];
+    let outputs = [
+        ("count", OutputValue::Integer(count)),
+        ("names", OutputValue::Text(names.join(","))),
+        ("terminating", OutputValue::Integer(terminating)),
+    ];
     let outputs = outputs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
     StepResult { outputs, ..StepResult::succeeded() }
 }
@@ -93,13 +108,15 @@ mod tests {
     #[test]
     fn result_has_names_unless_there_are_too_many() {
         let names = ["a".to_owned(), "b".to_owned()];
-        let outputs = result(&names, 2).outputs;
+        let outputs = result(&names, 3, 2).outputs;
         assert_eq!(
             (&outputs["count"], &outputs["names"]),
             (&OutputValue::Integer(2), &OutputValue::Text("a,b".into()))
         );
-        assert_eq!(result(&names, 1).failure.unwrap().reason, "TooManyObjects");
-        assert_eq!(result(&["a,b".into()], 1).failure.unwrap().reason, "InvalidOutput");
-        assert_eq!(result(&[], 1).outputs["names"], OutputValue::Text(String::new()));
+        assert_eq!(result(&names, 0, 1).failure.unwrap().reason, "TooManyObjects");
+        assert_eq!(result(&["a,b".into()], 0, 1).failure.unwrap().reason, "InvalidOutput");
+        assert_eq!(outputs["terminating"], OutputValue::Integer(3));
+        assert_eq!(result(&[], 257, 1).failure.unwrap().reason, "TooManyObjects");
+        assert_eq!(result(&[], 0, 1).outputs["names"], OutputValue::Text(String::new()));
     }
 }

@@ -65,7 +65,8 @@ macro_rules! step_kinds {
             delete "delete" Delete(DeleteStep);
             /// Object of any kind to create. The step waits until the object meets its success or failure condition.
             resource "resource" Resource(ResourceStep);
-            /// Objects to list. The step returns the outputs `count` and `names`, in which commas separate the names.
+            /// Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects
+            /// that are being deleted. The output `terminating` is the number of those objects.
             list "list" List(ListStep);
             /// HTTP request that the operator sends.
             http "http" Http(HttpStep);

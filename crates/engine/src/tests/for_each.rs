@@ -1,6 +1,9 @@
 //! Tests of steps with `forEach`.
 
-use super::{world::parse, *};
+use super::{
+    world::{merge, parse},
+    *,
+};
 use soak_plan::plan::{StepItem, StepPlan};
 
 /// Returns a pod step that runs for each item.
@@ -120,6 +123,15 @@ fn cycle_without_items_is_inconclusive_if_nothing_else_runs() {
         let mut spec = spec_with_steps(steps);
         spec["parameters"] = json!([{"name": "none", "value": ""}]);
         assert_eq!(World::new(spec).run_for(HOUR).phase, phase);
+    }
+}
+
+#[test]
+fn cycle_is_inconclusive_if_only_list_of_for_each_runs() {
+    let list = json!({"name": "pods", "list": {"apiVersion": "v1", "kind": "Pod"}});
+    let skipped = merge(restart(json!({"step": "pods"})), json!({"when": "item == 'c'"}));
+    for (steps, phase) in [(json!([list, skipped]), RunPhase::Inconclusive), (json!([list]), RunPhase::Succeeded)] {
+        assert_eq!(World::new(spec_with_steps(steps)).run_for(HOUR).phase, phase);
     }
 }
 
