@@ -352,7 +352,7 @@ spec:
                       - spec
                       type: object
                     list:
-                      description: Objects to list. The step returns the outputs `count` and `names`, in which commas separate the names.
+                      description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                       nullable: true
                       properties:
                         apiVersion:
@@ -705,7 +705,7 @@ spec:
                             - spec
                             type: object
                           list:
-                            description: Objects to list. The step returns the outputs `count` and `names`, in which commas separate the names.
+                            description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                             nullable: true
                             properties:
                               apiVersion:
@@ -2685,7 +2685,7 @@ spec:
                             - spec
                             type: object
                           list:
-                            description: Objects to list. The step returns the outputs `count` and `names`, in which commas separate the names.
+                            description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                             nullable: true
                             properties:
                               apiVersion:
@@ -3038,7 +3038,7 @@ spec:
                                   - spec
                                   type: object
                                 list:
-                                  description: Objects to list. The step returns the outputs `count` and `names`, in which commas separate the names.
+                                  description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                                   nullable: true
                                   properties:
                                     apiVersion:
@@ -4296,7 +4296,7 @@ spec:
                       - spec
                       type: object
                     list:
-                      description: Objects to list. The step returns the outputs `count` and `names`, in which commas separate the names.
+                      description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                       nullable: true
                       properties:
                         apiVersion:
@@ -4649,7 +4649,7 @@ spec:
                             - spec
                             type: object
                           list:
-                            description: Objects to list. The step returns the outputs `count` and `names`, in which commas separate the names.
+                            description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                             nullable: true
                             properties:
                               apiVersion:

@@ -58,10 +58,9 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     }
     clock_skew::correct(plan, status, context.now);
     clusters::update_status(plan, status, context);
+    let stored_alerts = status.alerts.clone();
     monitor::advance(plan, status, context);
-    if status.termination.is_none() {
-        checks::store_extremes(plan, status, context);
-    }
+    checks::restore_samples(plan, status, context);
     let pending = status.records.pending_upload.len();
     records::remove_uploaded(status, context);
     for round in 0..=MAX_ADVANCES {
@@ -73,6 +72,11 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
         if round == MAX_ADVANCES {
             context.wake(context.now);
         }
+    }
+    if status.termination.is_none() {
+        // This costs no extra write, because the operator already writes the status when an alert changes, and periodically to measure
+        // downtime.
+        checks::store_samples(plan, status.alerts != stored_alerts, status, context);
     }
     records::upload_pending(pending, status, context);
     objects::delete_obsolete_pods(status, context);

@@ -166,11 +166,19 @@ fn from_summary(summary: Summary, pods: &[Arc<DynamicObject>]) -> HashMap<String
     let by_uid: HashMap<String, PodStats> = all.map(|it| (it.pod_ref.uid.clone(), it)).collect();
     let usage = |pod: &Arc<DynamicObject>| {
         let known_uid = pod.annotations().get(MIRROR_ANNOTATION).map_or_else(|| uid(&**pod), String::as_str);
-        let PodStats { containers, disk, .. } = by_uid.get(known_uid)?;
+        let PodStats { containers, memory, disk, .. } = by_uid.get(known_uid)?;
         let containers = || containers.iter().flatten();
+        // Only the pod's usage includes in-memory files of terminated containers. However, a new pod has no such value for some seconds.
+        let has_files_in_memory =
+            pod.data["spec"]["volumes"].as_array().into_iter().flatten().any(|it| it["emptyDir"]["medium"] == "Memory");
+        let memory = if has_files_in_memory {
+            memory.working_set_bytes
+        } else {
+            sum(containers().filter_map(|it| it.memory.working_set_bytes))
+        };
         let usage = Usage {
             cpu: sum(containers().filter_map(|it| it.cpu.usage_nano_cores)).map(|nanos| nanos / 1e9),
-            memory: sum(containers().filter_map(|it| it.memory.working_set_bytes)),
+            memory: memory.filter(|bytes| *bytes > 0.0),
             disk: disk.used_bytes,
         };
         Some((uid(&**pod).to_owned(), usage))
@@ -195,6 +203,7 @@ struct Summary {
 struct PodStats {
     pod_ref: PodRef,
     containers: Option<Vec<ContainerStats>>,
+    memory: MemoryStats,
     #[serde(rename = "ephemeral-storage")]
     disk: DiskStats,
 }
@@ -230,17 +239,19 @@ struct DiskStats {
     used_bytes: Option<f64>,
 }
 
-/// Returns whether a pod runs. Others use no resources.
+/// Returns whether a pod runs, or restarts its init containers.
 pub(super) fn is_running(pod: &DynamicObject) -> bool {
-    pod.data["status"]["phase"] == "Running"
+    let phase = &pod.data["status"]["phase"];
+    phase == "Running" || phase == "Pending" && pods::restarts(pod) > 0
 }
 
-/// Returns the variables for a pod: `name`, `uid`, `restarts` and, if they are known, `cpu`, `memory`, `memoryLimit` and `disk`. The sample
+/// Returns the variables for a pod: `name`, `uid`, `createdAt`, `restarts` and, if they are known, `cpu`, `memory`, `memoryLimit` and `disk`. The sample
 /// is the memory.
 pub(super) fn subject(pod: &DynamicObject, usage: Option<&Usage>) -> Subject {
     let Usage { cpu, memory, disk } = usage.copied().unwrap_or_default();
     let name = pod.metadata.name.clone().unwrap_or_default();
-    let mut value = json!({"name": name, "uid": uid(pod), "restarts": pods::restarts(pod)});
+    let created_at = &pod.metadata.creation_timestamp;
+    let mut value = json!({"name": name, "uid": uid(pod), "createdAt": created_at, "restarts": pods::restarts(pod)});
     for (field, number) in [("cpu", cpu), ("memory", memory), ("disk", disk), ("memoryLimit", memory_limit(pod))] {
         if let Some(number) = number {
             value[field] = json!(number);
@@ -413,6 +424,16 @@ mod tests {
     }
 
     #[test]
+    fn memory_includes_files_of_terminated_containers_or_is_unknown() {
+        let pods = [pod("shop-0", "0d1e", &json!({"volumes": [{"name": "cache", "emptyDir": {"medium": "Memory"}}]}))];
+        let memory = |summary: Value| from_summary(serde_json::from_value(summary).unwrap(), &pods)["0d1e"].memory;
+        assert_eq!(memory(summary()), Some(513.0 * MIB));
+        let mut new_pod = summary();
+        new_pod["pods"][0]["memory"]["workingSetBytes"] = json!(0);
+        assert_eq!(memory(new_pod), None);
+    }
+
+    #[test]
     fn subject_has_known_values() {
         let pods = pods();
         let usage = Usage { cpu: Some(0.25), memory: Some(MIB), disk: None };
@@ -420,7 +441,10 @@ mod tests {
         assert_eq!((shop.name.as_str(), shop.sample), ("shop-0", Some(MIB)));
         assert_eq!(
             shop.value,
-            json!({"name": "shop-0", "uid": "0d1e", "restarts": 2, "cpu": 0.25, "memory": MIB, "memoryLimit": 1_024.0 * MIB})
+            json!({
+                "name": "shop-0", "uid": "0d1e", "createdAt": "2026-12-20T10:00:00Z", "restarts": 2,
+                "cpu": 0.25, "memory": MIB, "memoryLimit": 1_024.0 * MIB,
+            })
         );
         let without_data = subject(&pods[1], None);
         assert_eq!(without_data.sample, None);

@@ -78,6 +78,16 @@ pub struct BaselineData {
     pub rejection: Option<String>,
 }
 
+/// Samples of a check, including those that its monitor has taken in the current cycle.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ProvisionalSamples {
+    /// Time at which the operator started the monitor. The monitor has the same samples in memory until it restarts.
+    pub watched_since: DateTime<Utc>,
+    /// Encoded samples.
+    pub samples: Vec<String>,
+}
+
 /// State of all checks and coverage conditions of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -86,6 +96,9 @@ pub struct ChecksState {
     pub period: Option<(DateTime<Utc>, DateTime<Utc>)>,
     /// Encoded samples by the name of their check.
     pub samples: BTreeMap<String, Vec<String>>,
+    /// Samples that replace those in `samples` if the operator restarts during the current cycle.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub provisional_samples: BTreeMap<String, ProvisionalSamples>,
     /// Number of cycles in which each coverage condition was true, with its latest error.
     pub coverage: BTreeMap<String, (u32, Option<String>)>,
     /// Measurements of earlier runs.

@@ -65,6 +65,9 @@ pub struct PodUsage<S> {
     pub pod: String,
     /// UID of the pod. A pod that replaces another one can have the same name, but not the same UID.
     pub uid: String,
+    /// Time at which the pod was created.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created_at: Option<DateTime<Utc>>,
     /// Memory limit in bytes. Unset if the pod has none, or if it has several containers without a common limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_limit: Option<u64>,
@@ -76,7 +79,13 @@ impl<S> PodUsage<S> {
     /// Returns the same pod with its series in another format.
     pub fn map<T>(&self, convert: impl Fn(&S) -> T) -> PodUsage<T> {
         let series = self.series.iter().map(|(resource, series)| (resource.clone(), convert(series))).collect();
-        PodUsage { pod: self.pod.clone(), uid: self.uid.clone(), memory_limit: self.memory_limit, series }
+        PodUsage {
+            pod: self.pod.clone(),
+            uid: self.uid.clone(),
+            created_at: self.created_at,
+            memory_limit: self.memory_limit,
+            series,
+        }
     }
 }
 

@@ -340,13 +340,14 @@ impl ClusterHealth {
     }
 }
 
-/// Returns the checkpoint of a state. If it is too long, messages of earlier attempts are omitted.
+/// Returns the checkpoint of a state. If it is too long, provisional samples and messages of earlier attempts are omitted.
 fn write(status: &SoakRunStatus) -> serde_json::Result<String> {
     let text = encode(status)?;
     if text.len() <= MAX_BYTES {
         return Ok(text);
     }
     let mut short = status.clone();
+    short.checks.iter_mut().for_each(|checks| checks.provisional_samples.clear());
     let phases = short.current_section.iter_mut().flat_map(|section| &mut section.phases);
     phases
         .flat_map(|phase| &mut phase.steps)

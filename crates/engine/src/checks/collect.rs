@@ -3,7 +3,7 @@
 use chrono::{DateTime, Utc};
 
 use crate::{faults, totals};
-use soak_analysis::{Samples, Series, Sketch};
+use soak_analysis::{Range, Samples, Series, Sketch};
 use soak_api::{
     criteria::Statistic,
     names::reason,
@@ -29,14 +29,35 @@ pub(super) struct CheckSamples {
 
 impl CheckSamples {
     pub(super) fn load(check: &CheckPlan, state: &ChecksState) -> Self {
-        let mut stored = state.samples.get(&check.name).into_iter().flatten().map(|text| Samples::from_text(text));
-        let [values, divisors, problems] = std::array::from_fn(|_| stored.next().unwrap_or_default());
-        Self { values, divisors, problems, worst_case: stored.next() }
+        state.samples.get(&check.name).map_or_else(Self::default, |samples| Self::decode(samples))
     }
 
-    pub(super) fn store(&self, check: &CheckPlan, state: &mut ChecksState) {
+    /// Returns the samples that would remain after a restart of the operator.
+    pub(super) fn load_provisional(check: &CheckPlan, state: &ChecksState) -> Self {
+        let provisional = state.provisional_samples.get(&check.name);
+        provisional.map_or_else(|| Self::load(check, state), |it| Self::decode(&it.samples))
+    }
+
+    fn decode(encoded: &[String]) -> Self {
+        let mut all = encoded.iter().map(|text| Samples::from_text(text));
+        let [values, divisors, problems] = std::array::from_fn(|_| all.next().unwrap_or_default());
+        Self { values, divisors, problems, worst_case: all.next() }
+    }
+
+    pub(super) fn encode(&self) -> Vec<String> {
         let all = [&self.values, &self.divisors, &self.problems].into_iter().chain(&self.worst_case);
-        state.samples.insert(check.name.clone(), all.map(Samples::to_text).collect());
+        all.map(Samples::to_text).collect()
+    }
+
+    /// Returns the number of thresholds, including accepted ones, that a `Min`, `Max` or `Sum` check has crossed. Other checks return 0.
+    pub(super) fn crossed_thresholds(&self, check: &CheckPlan) -> usize {
+        let is_crossed = |range: &Range| match check.statistic {
+            Statistic::Min => self.values.min().is_some_and(|min| min < range.min),
+            Statistic::Max => self.values.max().is_some_and(|max| max > range.max),
+            Statistic::Sum => self.values.sum() > range.max,
+            _ => false,
+        };
+        std::iter::once(check.range).chain(check.accepted.as_ref().map(|it| it.range)).filter(is_crossed).count()
     }
 
     /// Adds the values that a cycle has measured.

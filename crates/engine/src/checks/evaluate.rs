@@ -1,17 +1,19 @@
 //! Computes the statistic of a check, compares it with the thresholds, and explains the result.
 
+use chrono::SubsecRound;
+
 use super::{collect::CheckSamples, counts_restarts};
 use crate::{Context, monitor, verdict::DEFAULT_CONFIDENCE};
-use soak_analysis::{Measurement, Range, Samples, Verdict, growth};
+use soak_analysis::{Measurement, Range, Samples, Series, Verdict, growth};
 use soak_api::{
     criteria::Statistic,
     format,
-    status::{CheckResult, CheckStatus, ChecksState, Evidence, Outcome, SoakRunStatus},
+    status::{CheckResult, CheckStatus, ChecksState, Evidence, Outcome, PodUsage, SoakRunStatus},
     step::InjectStep,
 };
 use soak_plan::{
     Plan,
-    monitor::{MAX_PODS, MonitorPlan, RESTARTS},
+    monitor::{MAX_PODS, MonitorPlan, RESTARTS, Source},
     plan::{AcceptedPlan, CheckPlan, MetricSource},
 };
 
@@ -138,25 +140,37 @@ impl Evaluation<'_> {
         Some((measurement, String::new()))
     }
 
-    /// Returns the highest number of restarts that a pod has had since its first sample.
+    /// Returns the highest number of restarts that a pod has had since its first sample. All restarts count if the pod was created
+    /// after the first cycle started.
     fn count_restarts(&self) -> Option<f64> {
         let (_, pods) = monitor::samples(self.monitor?, self.status, &self.context.observations.monitors);
-        let totals = pods.pods().iter().filter_map(|pod| pod.series.get(RESTARTS)?.total());
-        totals.map(|total| f64::from(total.max - total.min)).max_by(f64::total_cmp)
+        let start = self.state.period.map(|(start, _)| start.trunc_subsecs(0));
+        let restarts = pods.pods().iter().filter_map(|pod| {
+            let total = pod.series.get(RESTARTS)?.total()?;
+            let is_new = pod.created_at.zip(start).is_some_and(|(created_at, start)| created_at >= start);
+            Some(f64::from(if is_new { total.max } else { total.max - total.min }))
+        });
+        restarts.max_by(f64::total_cmp)
     }
 
     /// Returns the growth of the pod with the worst outcome. The mean of several pods would hide the leak of one.
     fn measure_worst_pod(&self, resource: &str, range: Range) -> Option<(Measurement, String)> {
         let (_, pods) = monitor::samples(self.monitor?, self.status, &self.context.observations.monitors);
         let confidence = divide_risk(self.confidence, pods.pods().len());
-        let all = pods.pods().iter().filter_map(|pod| {
-            Some((growth(pod.series.get(resource)?, range, confidence)?, format!(" in pod {}", pod.pod)))
-        });
+        let measure = |pod: &PodUsage<Series>| growth(pod.series.get(resource)?, range, confidence);
+        let all: Vec<_> = pods.pods().iter().filter_map(|pod| Some((measure(pod)?, &pod.pod))).collect();
+        let ignored = match pods.pods().len() - all.len() {
+            0 => String::new(),
+            count => format!(" ({count} of {} pods had too few samples)", pods.pods().len()),
+        };
         let rank = |it: &Measurement| {
             let verdict = it.compare(range, self.needs_proof);
             (verdict == Verdict::Failed, verdict == Verdict::Inconclusive)
         };
-        all.max_by(|(one, _), (other, _)| rank(one).cmp(&rank(other)).then(one.value.total_cmp(&other.value)))
+        let (worst, pod) = all
+            .into_iter()
+            .max_by(|(one, _), (other, _)| rank(one).cmp(&rank(other)).then(one.value.total_cmp(&other.value)))?;
+        Some((worst, format!(" in pod {pod}{ignored}")))
     }
 
     /// Returns the outcome. If the numbers alone don't explain it, also returns the end of the message.
@@ -204,7 +218,11 @@ impl Evaluation<'_> {
         }
         let expected = u64::try_from((end.max(self.context.now) - start).num_milliseconds()).ok()?
             / monitor::bucket_width(monitor).max(1);
-        let evaluations = self.samples.problems.count();
+        let mut evaluations = self.samples.problems.count();
+        if matches!(monitor.source, Source::PodUsage(_)) && self.check.statistic != Statistic::FailureRate {
+            // An evaluation can have the restarts of a pod, but not its other resources.
+            evaluations = evaluations.min(self.samples.values.count());
+        }
         if evaluations < expected / 2 {
             return Some(format!("; only {evaluations} of {expected} evaluations of the monitor had a result"));
         }

@@ -7,13 +7,17 @@ pub mod baseline;
 mod collect;
 mod evaluate;
 
+use std::collections::btree_map::Entry;
+
 use chrono::{DateTime, Utc};
 
 use super::{Context, monitor};
 use collect::CheckSamples;
 use soak_api::{
     criteria::Statistic,
-    status::{CheckResult, CheckStatus, ChecksState, Evidence, Outcome, SectionStatus, SoakRunStatus},
+    status::{
+        CheckResult, CheckStatus, ChecksState, Evidence, Outcome, ProvisionalSamples, SectionStatus, SoakRunStatus,
+    },
     text,
 };
 use soak_plan::{
@@ -35,8 +39,9 @@ pub(super) fn add_cycle(plan: &Plan, cycle: &SectionStatus, status: &mut SoakRun
         let mut samples = CheckSamples::load(check, &state);
         samples.add_cycle(check, cycle);
         samples.add_monitor(check, context.observations, period, finished_at.timestamp_millis());
-        samples.store(check, &mut state);
+        state.samples.insert(check.name.clone(), samples.encode());
     }
+    state.provisional_samples.clear();
     state.period = Some((period.0, finished_at));
     if !plan.criteria.coverage.is_empty() {
         let scope = scope::section_scope(plan, context.run, status, cycle);
@@ -53,49 +58,50 @@ pub(super) fn add_cycle(plan: &Plan, cycle: &SectionStatus, status: &mut SoakRun
     update_results(plan, status, context);
 }
 
-/// Stores samples of monitors that fail a `Min` or `Max` check. Other samples are stored after the cycle, so a restart loses them.
-pub(super) fn store_extremes(plan: &Plan, status: &mut SoakRunStatus, context: &Context<'_>) {
-    for check in plan.criteria.checks.iter().filter(|it| matches!(it.statistic, Statistic::Min | Statistic::Max)) {
+/// Keeps the provisional samples of monitors that have restarted, because those monitors no longer have them.
+pub(super) fn restore_samples(plan: &Plan, status: &mut SoakRunStatus, context: &Context<'_>) {
+    let Some(state) = &mut status.checks else { return };
+    for check in &plan.criteria.checks {
+        if let Entry::Occupied(entry) = state.provisional_samples.entry(check.name.clone())
+            && Some(entry.get().watched_since) != watched_since(check, context)
+        {
+            state.samples.insert(check.name.clone(), entry.remove().samples);
+        }
+    }
+}
+
+/// Stores the samples of monitors before the cycle ends, so that they survive a restart of the operator. If `is_due` is false, stores only
+/// samples that cross a threshold, because each change costs a status write.
+pub(super) fn store_samples(plan: &Plan, is_due: bool, status: &mut SoakRunStatus, context: &Context<'_>) {
+    for check in &plan.criteria.checks {
         let Some(monitor) = plan.monitors.iter().find(|it| check.metric.source.monitor() == Some(&it.name)) else {
             continue;
         };
         if counts_restarts(check) {
             monitor::store_restarts(monitor, status, context);
-        } else if let Some(first_cycle_at) = status.alerts.as_ref().and_then(|alerts| alerts.first_cycle_at) {
-            store_failing_sample(check, first_cycle_at, status.checks.get_or_insert_default(), context);
+        }
+        let first_cycle_at = status.alerts.as_ref().and_then(|alerts| alerts.first_cycle_at);
+        let Some((first_cycle_at, watched_since)) = first_cycle_at.zip(watched_since(check, context)) else { continue };
+        let state = status.checks.get_or_insert_default();
+        let period = state.period.unwrap_or((first_cycle_at, first_cycle_at));
+        let mut samples = CheckSamples::load(check, state);
+        samples.add_monitor(check, context.observations, period, i64::MAX);
+        if is_due
+            || samples.crossed_thresholds(check)
+                > CheckSamples::load_provisional(check, state).crossed_thresholds(check)
+        {
+            let provisional = ProvisionalSamples { watched_since, samples: samples.encode() };
+            state.provisional_samples.insert(check.name.clone(), provisional);
         }
     }
 }
 
-/// Stores the first sample outside of the thresholds of a check, and the first one outside of its accepted thresholds.
-fn store_failing_sample(
-    check: &CheckPlan,
-    first_cycle_at: DateTime<Utc>,
-    state: &mut ChecksState,
-    context: &Context<'_>,
-) {
-    let mut new = CheckSamples::default();
-    new.add_monitor(check, context.observations, state.period.unwrap_or((first_cycle_at, first_cycle_at)), i64::MAX);
-    for range in std::iter::once(check.range).chain(check.accepted.as_ref().map(|accepted| accepted.range)) {
-        let failing_sample = |samples: &CheckSamples| match check.statistic {
-            Statistic::Min => samples.values.min().filter(|value| *value < range.min),
-            _ => samples.values.max().filter(|value| *value > range.max),
-        };
-        let Some(value) = failing_sample(&new) else { continue };
-        let mut stored = CheckSamples::load(check, state);
-        if failing_sample(&stored).is_none() {
-            // Pod usage is stored only as a series. A new sketch would take precedence over that series.
-            if new.values.sketch.is_empty() {
-                stored.values.series.record(context.now.timestamp_millis(), value);
-            } else {
-                stored.values.sketch.record(value);
-            }
-            stored.store(check, state);
-        }
-    }
+/// Returns the time at which this process started the monitor of a check.
+fn watched_since(check: &CheckPlan, context: &Context<'_>) -> Option<DateTime<Utc>> {
+    Some(context.observations.monitors.get(check.metric.source.monitor()?)?.watched_since)
 }
 
-/// Returns whether a check counts the restarts of each pod since the first sample of that pod.
+/// Returns whether a check counts the restarts of each pod during the run.
 fn counts_restarts(check: &CheckPlan) -> bool {
     check.statistic == Statistic::Max
         && matches!(&check.metric.source, MetricSource::Usage { resource, .. } if resource == RESTARTS)

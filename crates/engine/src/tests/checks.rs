@@ -363,6 +363,30 @@ fn restarts_before_run_do_not_count() {
 }
 
 #[test]
+fn restarts_of_new_pod_count_before_its_first_sample() {
+    for (created_at, phase) in
+        [("2000-01-01T00:00:00Z", RunPhase::Succeeded), ("2100-01-01T00:00:00Z", RunPhase::Failed)]
+    {
+        let value = json!({"uid": "a", "createdAt": created_at, "restarts": 1});
+        let pod = |_| Some(vec![Subject { name: "a".into(), sample: None, value: value.clone() }]);
+        let fields = json!({"metric": "monitors.m.restarts", "statistic": "Max", "max": 0});
+        assert_eq!(monitored(json!({"podUsage": {}}), fields, pod).phase, phase);
+    }
+}
+
+#[test]
+fn memory_check_needs_memory_in_half_of_evaluations() {
+    let pod = |at: u32| {
+        let sample = at.is_multiple_of(5).then_some(1.0);
+        Some(vec![Subject { name: "a".into(), sample, value: json!({"uid": "a", "restarts": 0, "memory": sample}) }])
+    };
+    for metric in ["monitors.m.memory", "monitors.m"] {
+        let fields = json!({"metric": metric, "statistic": "Max", "max": 2});
+        expect(&monitored(json!({"podUsage": {}}), fields, pod), RunPhase::Inconclusive, "evaluations of the monitor");
+    }
+}
+
+#[test]
 fn usage_that_fails_check_survives_restart_of_operator() {
     for (resource, before, after) in [("restarts", [0, 0], 1), ("restarts", [0, 1], 1), ("disk", [0, 1], 0)] {
         let fields =
@@ -384,6 +408,38 @@ fn usage_that_fails_check_survives_restart_of_operator() {
             world.advance_seconds(1);
         }
         expect(&world.status(), RunPhase::Failed, "is 1 ");
+    }
+}
+
+#[test]
+fn monitor_samples_survive_restart_of_operator_and_count_once() {
+    // The monitor measures 1 in the 10 seconds before the restart, and otherwise 0.
+    for (statistic, max, restart, expected) in [
+        ("Sum", json!(9.5), 30, "is 10 "),
+        ("Sum", json!(9.5), 33, "is 10 "),
+        ("FailureRate", json!("5%"), 31, "samples); must"),
+        ("Mean", json!(0.05), 31, "samples); must"),
+    ] {
+        let fields = json!({"metric": "monitors.m", "statistic": statistic, "max": max});
+        let sleep = json!([{"name": "nap", "sleep": {"duration": "60s"}}]);
+        let alerts = json!([{"name": "High", "when": "value > 0.5"}]);
+        let monitors = json!([{"name": "m", "interval": "1s", "http": {"url": "http://web"}, "alerts": alerts}]);
+        let rest = json!({"cycles": 1, "monitors": monitors, "criteria": check(fields)});
+        let mut world = World::new(merge(spec_with_steps(sleep), rest));
+        let plan = world.plan().monitors[0].clone();
+        for second in 0..70 {
+            if second == restart {
+                world.monitors.clear();
+            }
+            let sample = Some(f64::from((restart - 10..restart).contains(&second)));
+            let response = Subject { name: String::new(), sample, value: json!({}) };
+            let at = world.now;
+            let observation = world.monitors.entry("m".into()).or_insert_with(|| MonitorObservation::new(&plan, at));
+            observation.update(at, evaluate(&plan, &Scope::new(), vec![response]), true);
+            world.advance_seconds(1);
+        }
+        expect(&world.status(), RunPhase::Failed, expected);
+        assert!(world.status().check_results()[0].evidence.samples <= 61, "{statistic}");
     }
 }
 

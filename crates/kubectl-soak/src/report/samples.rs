@@ -316,6 +316,7 @@ pub(super) fn usage_monitor() -> MonitorRecord {
     let pod = |name: &str, memory: &dyn Fn(f64) -> f64| PodUsage {
         pod: name.into(),
         uid: format!("uid-of-{name}"),
+        created_at: None,
         memory_limit: Some(1 << 30),
         series: BTreeMap::from([("cpu".into(), buckets(&|_| 9e7)), ("memory".into(), buckets(memory))]),
     };

@@ -20,7 +20,7 @@ use soak_api::{
 const FIELDS: [(&str, &[&str]); 4] = [
     ("run", &["name", "namespace", "uid", "attempt"]),
     ("pod", &["name", "phase", "ready", "ended", "restarts", "restarted", "oomKilled", "crashLoop", "reason"]),
-    ("usage", &["name", "uid", "cpu", "memory", "memoryLimit", "disk", "restarts"]),
+    ("usage", &["name", "uid", "createdAt", "cpu", "memory", "memoryLimit", "disk", "restarts"]),
     RESPONSE_FIELDS,
 ];
 

@@ -24,6 +24,7 @@ pub(super) fn samples(name: &str, usage: &Value) -> PodUsage<f64> {
     PodUsage {
         pod: name.to_owned(),
         uid: text::cut(usage["uid"].as_str().unwrap_or_default(), MAX_UID_BYTES),
+        created_at: usage["createdAt"].as_str().and_then(|time| time.parse().ok()),
         memory_limit: usage["memoryLimit"].as_f64().map(|bytes| bytes as u64),
         series: RESOURCES.iter().filter_map(sample).collect(),
     }
@@ -80,11 +81,11 @@ impl PodSeries {
         for new in pods {
             let at = self.pods.iter().position(|pod| pod.uid == new.uid).unwrap_or_else(|| {
                 let (pod, uid) = (new.pod.clone(), new.uid.clone());
-                self.pods.push(PodUsage { pod, uid, memory_limit: None, series: BTreeMap::new() });
+                self.pods.push(PodUsage { pod, uid, created_at: None, memory_limit: None, series: BTreeMap::new() });
                 self.pods.len() - 1
             });
             let pod = &mut self.pods[at];
-            pod.memory_limit = new.memory_limit;
+            (pod.created_at, pod.memory_limit) = (new.created_at, new.memory_limit);
             for (resource, value) in &new.series {
                 let series = pod.series.entry(resource.clone());
                 add(series.or_insert_with(|| Series::new(self.buckets, self.width)), value);
