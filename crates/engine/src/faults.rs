@@ -70,7 +70,7 @@ fn find_overlapping<'a>(
     until: DateTime<Utc>,
 ) -> Option<String> {
     let overlaps = |step: &&StepStatus| {
-        // The start of the step counts, because a deleted pod gets no requests long before it has terminated.
+        // The fault counts from the start of its step, because a deleted pod stops receiving requests long before it terminates.
         step.outputs.contains_key("injectedAt")
             && step.started_at.is_some_and(|at| at <= until)
             && step.finished_at.is_none_or(|at| at > from)

@@ -269,8 +269,8 @@ fn finish(section: &mut SectionStatus, plan: &Plan, status: &SoakRunStatus, cont
     section.failure = failure;
 }
 
-/// Returns why a cycle is inconclusive if none of its steps ran. Steps of phases with `finally` and lists for `forEach` don't count,
-/// because they test nothing.
+/// Returns why a cycle is inconclusive if none of its steps ran. Two kinds of steps don't count, because they test nothing: steps in
+/// `finally` phases, and `list` steps that supply a `forEach`.
 fn check_executed(plans: &[PhasePlan], section: &SectionStatus) -> Option<Failure> {
     let is_test = |phase: &&PhaseStatus| plans.iter().any(|plan| plan.name == phase.name && !plan.finally);
     let mut steps = section.phases.iter().filter(is_test).flat_map(|phase| &phase.steps);

@@ -220,7 +220,7 @@ impl Evaluation<'_> {
             / monitor::bucket_width(monitor).max(1);
         let mut evaluations = self.samples.problems.count();
         if matches!(monitor.source, Source::PodUsage(_)) && self.check.statistic != Statistic::FailureRate {
-            // An evaluation can have the restarts of a pod, but not its other resources.
+            // An evaluation can report the restarts of a pod even if its CPU, memory and disk usage are unknown.
             evaluations = evaluations.min(self.samples.values.count());
         }
         if evaluations < expected / 2 {

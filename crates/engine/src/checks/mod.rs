@@ -73,7 +73,8 @@ pub(super) fn restore_samples(plan: &Plan, status: &mut SoakRunStatus, context: 
 /// Stores the samples of monitors before the cycle ends, so that they survive a restart of the operator. If `is_due` is false, stores only
 /// samples that cross a threshold, because each change costs a status write.
 pub(super) fn store_samples(plan: &Plan, is_due: bool, status: &mut SoakRunStatus, context: &Context<'_>) {
-    for check in &plan.criteria.checks {
+    let can_cross = |check: &CheckPlan| matches!(check.statistic, Statistic::Min | Statistic::Max | Statistic::Sum);
+    for check in plan.criteria.checks.iter().filter(|check| is_due || can_cross(check)) {
         let Some(monitor) = plan.monitors.iter().find(|it| check.metric.source.monitor() == Some(&it.name)) else {
             continue;
         };
