@@ -237,11 +237,9 @@ async fn read_record(
 
 /// Returns the step that the failure of the section names, or the first failed one.
 fn find_failed_step(record: &CycleRecord) -> FailedStep {
-    let cause = record.failure.as_ref().map_or("", |failure| failure.message.as_str());
-    let steps = record.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
-    let failed: Vec<_> = steps.filter(|(_, step)| step.state == StepState::Failed).collect();
-    let named = failed.iter().find(|(phase, step)| cause.starts_with(&format!("{}: step {}:", phase.name, step.name)));
-    let Some((phase, step)) = named.or(failed.first()) else { return FailedStep::default() };
+    let mut steps = record.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
+    let failed = record.cause().or_else(|| steps.find(|(_, step)| step.state == StepState::Failed));
+    let Some((phase, step)) = failed else { return FailedStep::default() };
     let log = step.log.as_ref().map_or("", |log| text::tail(log.text.trim_end(), LOG_BYTES));
     let lines: Vec<&str> = log.lines().collect();
     FailedStep {

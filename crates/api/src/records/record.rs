@@ -302,6 +302,13 @@ pub struct CycleRecord {
 }
 
 impl CycleRecord {
+    /// Returns the step that the failure of the section names, with its phase.
+    pub fn cause(&self) -> Option<(&PhaseRecord, &StepRecord)> {
+        let message = &self.failure.as_ref()?.message;
+        let mut steps = self.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
+        steps.find(|(phase, step)| message.starts_with(&format!("{}: step {}:", phase.name, step.name)))
+    }
+
     /// Adds the alerts and samples of monitors.
     #[must_use]
     pub fn with_monitors(mut self, alerts: Vec<AlertRecord>, monitors: Vec<MonitorRecord>) -> Self {

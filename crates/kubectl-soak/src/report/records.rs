@@ -133,6 +133,9 @@ impl RunRecords {
 
 /// Returns the phase in which a section failed, and the failed step if there is one.
 pub(super) fn failed_step(record: &CycleRecord) -> Option<(&str, Option<&StepRecord>)> {
+    if let Some((phase, step)) = record.cause() {
+        return Some((&phase.name, Some(step)));
+    }
     let phase = record.phases.iter().find(|phase| phase.outcome != Outcome::Succeeded)?;
     let failed = phase.steps.iter().find(|step| step.outcome == Some(Outcome::Failed));
     let stopped = || phase.steps.iter().find(|step| step.outcome == Some(Outcome::Inconclusive));

@@ -98,6 +98,11 @@ fn failures_with_same_cause_are_grouped() {
     assert_eq!((report.steps[0].failed, report.steps[0].ended), (8, 60));
     let cycle = records.cycles.iter().find(|cycle| cycle.outcome == Outcome::Failed).unwrap();
     assert_eq!(failed_step(cycle).unwrap().0, "verify");
+    let mut cycle = cycle.clone();
+    let steps = &mut cycle.phases.iter_mut().find(|phase| phase.name == "verify").unwrap().steps;
+    steps.push(soak_api::records::StepRecord { name: "early".into(), ..steps.last().unwrap().clone() });
+    cycle.failure.as_mut().unwrap().message = "verify: step early: exit code 1".into();
+    assert_eq!(failed_step(&cycle).unwrap().1.unwrap().name, "early", "the record names the cause");
 }
 
 #[test]
