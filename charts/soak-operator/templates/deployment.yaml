@@ -8,6 +8,11 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "soak-operator.labels" . | nindent 4 }}
+  {{- with .Values.rbac.tenantNamespaces }}
+  annotations:
+    # The next upgrade compares its values with this list.
+    soak.dev/tenant-namespaces: {{ join "," . | quote }}
+  {{- end }}
 spec:
   replicas: {{ .Values.replicaCount }}
   revisionHistoryLimit: 3

@@ -1,6 +1,7 @@
 {{- /*
-Rejects an upgrade that would harm active runs and injections. If watchNamespace changes, the new operator might not revert their faults. If
-watchNamespace changes or leader election is turned on, the old and the new operator don't share a lease, so both would execute steps.
+Rejects an upgrade that would harm active runs and injections. If watchNamespace or the service account changes, or a tenant namespace is
+removed, the new operator might not revert their faults. If watchNamespace changes or leader election is turned on, the old and the new
+operator don't share a lease, so both would execute steps.
 
 `helm template` skips this check, because `lookup` returns nothing without a cluster.
 */}}
@@ -17,12 +18,24 @@ watchNamespace changes or leader election is turned on, the old and the new oper
 {{- $change = "watchNamespace can't change" }}
 {{- else if and $.Values.leaderElection.enabled (eq (toString $before.SOAK_LEADER_ELECT) "false") }}
 {{- $change = "leaderElection.enabled can't change to true" }}
+{{- else if ne .spec.template.spec.serviceAccountName (include "soak-operator.serviceAccountName" $) }}
+{{- $change = "serviceAccount.name can't change" }}
 {{- end }}
-{{- if and $change ($.Capabilities.APIVersions.Has "soak.dev/v1alpha1") }}
+{{- $tenants := $.Values.rbac.tenantNamespaces }}
+{{- $removed := list }}
+{{- range dig "metadata" "annotations" "soak.dev/tenant-namespaces" "" . | splitList "," | compact }}
+{{- if not (or $watched (has . $tenants) (has "*" $tenants)) }}
+{{- $removed = append $removed . }}
+{{- end }}
+{{- end }}
+{{- if and (or $change $removed) ($.Capabilities.APIVersions.Has "soak.dev/v1alpha1") }}
 {{- range $kind := list "FailureInjection" "SoakRun" }}
 {{- range (lookup "soak.dev/v1alpha1" $kind $watched "").items }}
-{{- if has "soak.dev/cleanup" (default (list) .metadata.finalizers) }}
-{{- fail (printf "%s while %s %s/%s is active: wait until all runs and injections have finished, or abort them" $change $kind .metadata.namespace .metadata.name) }}
+{{- $namespace := .metadata.namespace }}
+{{- $isRemoved := or (has $namespace $removed) (and (has "*" $removed) (not (has $namespace $tenants))) }}
+{{- if and (or $change $isRemoved) (has "soak.dev/cleanup" (default (list) .metadata.finalizers)) }}
+{{- $problem := default (printf "rbac.tenantNamespaces must contain %s" $namespace) $change }}
+{{- fail (printf "%s while %s %s/%s is active: wait until all runs and injections have finished, or abort them" $problem $kind $namespace .metadata.name) }}
 {{- end }}
 {{- end }}
 {{- end }}

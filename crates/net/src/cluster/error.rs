@@ -240,6 +240,10 @@ fn classify_forbidden(status: &Status) -> ApiFailure {
     };
     let message = match class {
         Class::Forbidden => describe_denial(text).unwrap_or_else(|| text.clone()),
+        Class::ImpersonationDenied => text_between(text, "in the namespace \"", "\"").map_or_else(
+            || text.clone(),
+            |it| format!("the operator cannot impersonate service accounts in namespace {it}; add the namespace to the chart value rbac.tenantNamespaces"),
+        ),
         _ => text.clone(),
     };
     ApiFailure::definite(class, message)
