@@ -6,7 +6,7 @@ use kube::{
 };
 
 use super::{FaultContext, InjectionError, probe};
-use soak_api::{failureinjection::ObjectRef, limits, names::reason};
+use soak_api::{failureinjection::ObjectRef, fault::Fault, limits, names::reason};
 use soak_net::{
     cluster::{
         error::{ApiFailure, Class},
@@ -124,6 +124,9 @@ impl Candidates {
         } else if plan.kind == "Pod" && plan.name.is_none() {
             // A fault on a finished or evicted pod would test nothing.
             objects.retain(|pod| !matches!(pod.data["status"]["phase"].as_str(), Some("Succeeded" | "Failed")));
+        } else if plan.name.is_none() && ctx.plan.is_some_and(|it| matches!(it.fault, Fault::Node(_))) {
+            // The fault would not change a cordoned node.
+            objects.retain(|node| node.data["spec"]["unschedulable"] != true);
         }
         if let Some(probe_plan) = &plan.probe
             && !objects.is_empty()

@@ -234,11 +234,14 @@ impl InjectionMachine<'_> {
     fn waits_for_step(&mut self) -> bool {
         let owner = self.injection.metadata.owner_references.iter().flatten().next();
         let Some(run) = owner.filter(|_| self.observations.step != Some(StepState::Active)) else { return false };
-        let message = format!(
-            "Run {} has no active step for this injection; to inject the fault without the run, remove metadata.ownerReferences",
-            run.name
-        );
-        self.set_waiting_message(reason::STEP_NOT_ACTIVE, &message);
+        // After a restart or an outage, the operator may not have read the run yet.
+        if self.observations.interrupted_at.is_none_or(|at| at + CATCH_UP_TIME <= self.now) {
+            let message = format!(
+                "Run {} has no active step for this injection; to inject the fault without the run, remove metadata.ownerReferences",
+                run.name
+            );
+            self.set_waiting_message(reason::STEP_NOT_ACTIVE, &message);
+        }
         !self.has_reached(self.now + STEP_CHECK_INTERVAL)
     }
 

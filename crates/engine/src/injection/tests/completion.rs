@@ -582,6 +582,8 @@ fn injection_of_run_follows_its_step() {
     injection.metadata.owner_references = serde_json::from_value(owner).unwrap();
     injection.metadata.finalizers = Some(vec![soak_api::names::FINALIZER.into()]);
     let plan = InjectionPlan::parse(&injection.spec, "seed").unwrap();
+    let restarted = InjectionObservations { interrupted_at: Some(world.now), ..Default::default() };
+    assert_eq!(decide(Ok(&plan), &injection, &restarted, world.now).status.reason, reason::PENDING);
     let decide = |step| decide(Ok(&plan), &injection, &InjectionObservations { step, ..Default::default() }, world.now);
     let waiting = decide(None);
     assert_eq!((waiting.status.reason.as_str(), waiting.effects), (reason::STEP_NOT_ACTIVE, Vec::new()));
