@@ -23,7 +23,7 @@ use super::{
 use soak_actions::{monitors::Monitors, steps::StepHandle};
 use soak_api::{
     SoakRun, SoakRunSpec,
-    status::{PendingRecord, SectionKind},
+    status::{MonitorStatus, PendingRecord, SectionKind},
 };
 use soak_net::{clock, memory::CacheMemory};
 use soak_plan::{
@@ -229,18 +229,18 @@ impl RunCache {
     /// Returns the observations of the monitors, after `update` has started them or set their clusters. See [`Monitors::observations`].
     pub fn observe_monitors(
         &self,
-        recorded: &BTreeMap<String, DateTime<Utc>>,
+        statuses: &[MonitorStatus],
         update: impl FnOnce(&mut Monitors),
     ) -> BTreeMap<String, MonitorObservation> {
         let mut inner = self.inner.lock();
         let monitors = inner.monitors.get_or_insert_default();
         update(monitors);
-        monitors.observations(recorded)
+        monitors.observations(statuses)
     }
 
     /// Returns the observations of running monitors.
     pub fn monitor_observations(&self) -> BTreeMap<String, MonitorObservation> {
-        self.inner.lock().monitors.as_ref().map(|monitors| monitors.observations(&BTreeMap::new())).unwrap_or_default()
+        self.inner.lock().monitors.as_ref().map(|monitors| monitors.observations(&[])).unwrap_or_default()
     }
 
     /// Requests an evaluation of a monitor.

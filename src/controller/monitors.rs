@@ -40,10 +40,8 @@ pub fn observe(
         cache.stop_monitors();
         return BTreeMap::new();
     };
-    let recorded: BTreeMap<String, DateTime<Utc>> =
-        monitor_statuses(status).filter_map(|monitor| Some((monitor.name.clone(), monitor.series_end?))).collect();
     let find_cluster = |monitor: &MonitorPlan| monitor_cluster(monitor, status, clusters);
-    let mut observations = cache.observe_monitors(&recorded, |monitors| {
+    let mut observations = cache.observe_monitors(status.monitors(), |monitors| {
         if monitors.is_running() {
             return monitors.update_clusters(&plan.monitors, find_cluster);
         }
@@ -91,10 +89,6 @@ fn monitor_context(
         networks: ctx.step_settings.networks.clone(),
         wake: Arc::new(move || wakeups.add(object.clone())),
     }
-}
-
-fn monitor_statuses(status: &SoakRunStatus) -> impl Iterator<Item = &soak_api::status::MonitorStatus> {
-    status.alerts.iter().flat_map(|alerts| &alerts.monitors)
 }
 
 /// Returns the alerts that fired during a section.
@@ -149,7 +143,7 @@ fn monitor_records(
             name: monitor.name.clone(),
             kind: monitor.source.kind().into(),
             samples: series.buckets().iter().map(|bucket| u64::from(bucket.count)).sum(),
-            fired: monitor_statuses(status).find(|it| it.name == monitor.name).map_or(0, |it| it.fired),
+            fired: status.monitors().iter().find(|it| it.name == monitor.name).map_or(0, |it| it.fired),
             width_milliseconds: series.width(),
             buckets: bucket_records(&series),
             pods: pods.pods().iter().map(|pod| pod.map(series_record)).collect(),

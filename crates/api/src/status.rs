@@ -166,6 +166,9 @@ pub struct TrackedObject {
     /// Time at which the operator first tried to delete the object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_requested_at: Option<DateTime<Utc>>,
+    /// Whether a `delete` step has deleted the object. The operator still tracks it, because a client can restore it from a backup.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deleted_by_step: bool,
 }
 
 /// Number of cycles by outcome.
@@ -409,6 +412,11 @@ const fn is_zero(value: &u32) -> bool {
 }
 
 impl SoakRunStatus {
+    /// Returns the states of the monitors.
+    pub fn monitors(&self) -> &[MonitorStatus] {
+        self.alerts.as_ref().map_or(&[], |alerts| &alerts.monitors)
+    }
+
     /// Returns the latest results of the checks, followed by those of the coverage conditions.
     pub fn check_results(&self) -> &[CheckResult] {
         self.checks.as_ref().map_or(&[], |checks| &checks.results)

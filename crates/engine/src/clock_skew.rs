@@ -34,7 +34,7 @@ pub(super) fn correct(plan: &Plan, status: &mut SoakRunStatus, now: DateTime<Utc
         limit(&mut hold.until, now + duration.as_chrono());
     }
     if let Some(alerts) = &mut status.alerts {
-        limit_all(alerts.monitors.iter_mut().map(|monitor| &mut monitor.series_end), now);
+        limit_all(alerts.monitors.iter_mut().flat_map(|it| [&mut it.series_end, &mut it.recorded_until]), now);
         limit_all([&mut alerts.first_cycle_at, &mut alerts.cycle_due_at], now);
         limit_all([&mut alerts.renew_at], now + super::monitor::MAX_RENEWAL_INTERVAL);
         for alert in &mut alerts.items {
@@ -74,6 +74,7 @@ fn correct_phase(plan: &PhasePlan, phase: &mut PhaseStatus, now: DateTime<Utc>) 
 
 fn correct_step(step_plan: &StepPlan, step: &mut StepStatus, now: DateTime<Utc>) {
     limit_all([&mut step.started_at, &mut step.running_at, &mut step.stop_requested_at, &mut step.blocked_at], now);
+    limit_all([&mut step.due_at], now);
     if let Some(at) = &mut step.retry_at {
         let retry = step_plan.retry.as_ref().map_or(TimeDelta::zero(), |retry| retry.backoff.as_chrono());
         let pause = backoff(retry, step.failed_attempts).max(backoff(TimeDelta::seconds(1), step.lost_attempts));

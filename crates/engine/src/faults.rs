@@ -45,7 +45,7 @@ pub(super) fn explain(plan: &Plan, section: &SectionStatus, failure: &Failure) -
     let phase =
         section.phases.iter().find(|phase| phase.outcome == Some(Outcome::Failed) && !is_infrastructure(failure))?;
     let failed = phase.steps.iter().filter(|step| step.state == StepState::Failed && !step.tolerated);
-    let (from, until) = match failed.min_by_key(|step| step.finished_at) {
+    let (from, until) = match failed.min_by_key(|step| step.failed_at()) {
         Some(step) => (step.started_at?, step.finished_at?),
         None => (phase.started_at, phase.finished_at?),
     };

@@ -1,13 +1,13 @@
 //! Deletion of tracked objects when their scope ends, and of pods after their record is stored.
 
 use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::Context;
+use super::{Context, step::StepInput};
 use soak_api::{
     names::{self, event},
-    status::{ClusterStatus, RunPhase, SectionKind, SoakRunStatus, TrackedObject},
-    step::{CreatedObject, DeleteAfter},
+    status::{ClusterStatus, MAX_TRACKED_OBJECTS, RunPhase, SectionKind, SoakRunStatus, StepStatus, TrackedObject},
+    step::{Action, CreatedObject, DeleteAfter},
     text,
 };
 use soak_plan::{
@@ -166,7 +166,43 @@ pub(super) fn tracked_object(
         secret: observation.secret,
         delete_after,
         deletion_requested_at: None,
+        deleted_by_step: false,
     }))
+}
+
+/// Adds an object to the tracked ones, and returns whether there was room. If the list is full, the object replaces the oldest one that a
+/// step has deleted.
+pub(super) fn track(object: TrackedObject, tracked: &mut Vec<TrackedObject>) -> bool {
+    // Another attempt can create an object with the same name.
+    if let Some(known) = tracked.iter_mut().find(|other| object_key(other) == object_key(&object)) {
+        known.deleted_by_step = false;
+        return true;
+    }
+    if tracked.len() >= MAX_TRACKED_OBJECTS {
+        let Some(oldest) = tracked.iter().position(|other| other.deleted_by_step) else { return false };
+        tracked.remove(oldest);
+    }
+    tracked.push(object);
+    true
+}
+
+/// Marks the tracked object that a successful step has deleted. Does nothing for other kinds of steps.
+pub(super) fn mark_deleted(
+    input: &StepInput<'_>,
+    step: &StepStatus,
+    tracked: &mut [TrackedObject],
+    context: &Context<'_>,
+) {
+    let Action::Delete(delete) = &input.plan.action else { return };
+    let Ok(reference) = render_json(&json!(delete.object_ref), &input.scope) else { return };
+    let namespace = reference["namespace"].as_str().or(context.run.metadata.namespace.as_deref());
+    for object in tracked {
+        object.deleted_by_step |= reference["apiVersion"] == object.api_version
+            && reference["kind"] == object.kind
+            && reference["name"] == object.name
+            && namespace == Some(&object.namespace)
+            && step.cluster.as_deref().unwrap_or_default() == object.cluster;
+    }
 }
 
 /// Requests the deletion of pods that belong to a finished section or to a previous attempt of a step.

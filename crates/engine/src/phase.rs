@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
-    Context, clusters,
+    Context, clusters, monitor, objects,
     step::{self, StepInput},
 };
 use soak_api::{
@@ -18,6 +18,7 @@ use soak_plan::{
     classify::is_interruption,
     explain_missing_output,
     expr::{ExprError, Scope},
+    monitor::MonitorPlan,
     plan::{PhasePlan, StepGroup, StepPlan},
 };
 
@@ -30,6 +31,7 @@ pub(super) struct SectionContext<'a> {
     pub key: StepKey,
     pub scope: &'a Scope,
     pub roles: &'a BTreeMap<String, String>,
+    pub monitors: &'a [MonitorPlan],
     /// Whether the phase uses `scope`.
     pub evaluates_expressions: bool,
     /// Failure for which the section must stop.
@@ -103,7 +105,11 @@ pub(super) fn advance(
 ) {
     let before = section.evaluates_expressions.then(|| phase.steps.clone());
     for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps) {
-        step::observe(&section.step_input(plan, step_plan, phase.failure.as_ref()), status, context);
+        let (input, was_live) = (section.step_input(plan, step_plan, phase.failure.as_ref()), status.state.is_live());
+        step::observe(&input, status, context);
+        if was_live && status.state == StepState::Succeeded {
+            objects::mark_deleted(&input, status, tracked, context);
+        }
     }
     if before.is_some_and(|before| before != phase.steps) {
         // The next expressions can read the results of these steps, which `scope` doesn't have yet.
@@ -130,6 +136,9 @@ pub(super) fn advance(
     }
     let has_started = phase.steps.iter().any(|step| step.state != StepState::Waiting || step.attempt > 0);
     if let Some(when) = plan.when.as_ref().filter(|_| !has_started && !section.suspended) {
+        if monitor::delays_conditions(section.monitors, &std::iter::once(when), phase.started_at, context) {
+            return;
+        }
         match when.evaluate(section.scope) {
             Ok(true) => {}
             Ok(false) => {
@@ -160,7 +169,14 @@ pub(super) fn advance(
                 status.state == StepState::Waiting && is_due(step_plan, status, phase.started_at, section, context);
             let starts = could_start && !section.suspended;
             phase.was_suspended |= could_start && !starts && status.retry_at.is_none_or(|at| context.has_reached(at));
-            if starts && !context.may_evaluate(count_conditions(step_plan, status, context.now)) {
+            let conditions = if starts { count_conditions(step_plan, status, context.now) } else { 0 };
+            let due_at = status.due_at.take().unwrap_or(context.now);
+            if conditions > 0 && monitor::delays_conditions(section.monitors, &step_plan.conditions(), due_at, context)
+            {
+                status.due_at = Some(due_at);
+                continue;
+            }
+            if !context.may_evaluate(conditions) {
                 return;
             }
             if starts && is_wanted(step_plan, status, &step_plan.scope(section.scope), context) {
@@ -287,7 +303,8 @@ fn find_failure(
             let is_failing = step::is_stopping_after_failure(step) && !step::will_be_retried(plan, step, section.scope);
             (step.state == StepState::Failed || is_failing) && !plan.continue_on_failure
         };
-        plan.steps.iter().zip(&phase.steps).find(has_failed).map(|(_, step)| step)
+        let failed = plan.steps.iter().zip(&phase.steps).filter(has_failed).map(|(_, step)| step);
+        failed.min_by_key(|step| step.failed_at())
     } else {
         plan.find_failed_step(&phase.steps)
     };

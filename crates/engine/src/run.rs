@@ -76,7 +76,11 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     if status.termination.is_none() {
         // This costs no extra write, because the operator already writes the status when an alert changes, and periodically to measure
         // downtime.
-        checks::store_samples(plan, status.alerts != stored_alerts, status, context);
+        let is_due = status.alerts != stored_alerts;
+        if is_due {
+            monitor::store_samples(plan, context.now, status, context);
+        }
+        checks::store_samples(plan, is_due, status, context);
     }
     records::upload_pending(pending, status, context);
     objects::delete_obsolete_pods(status, context);

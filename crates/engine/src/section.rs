@@ -123,6 +123,7 @@ fn advance_phases(
             key,
             scope,
             roles: &status.roles,
+            monitors: &plan.monitors,
             evaluates_expressions: phase_plan.evaluates_expressions(),
             stop_reason: cause.as_ref(),
             suspended: status.suspended_at.is_some(),

@@ -4,7 +4,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{Context, backoff, phase::explain};
+use super::{Context, backoff, objects, phase::explain};
 use soak_api::{
     names::reason,
     status::{Failure, MAX_TRACKED_OBJECTS, OutputValue, PreviousAttempt, StepState, StepStatus, TrackedObject},
@@ -97,24 +97,15 @@ pub(super) fn start(
         step.message.clear();
     }
     let object_cluster = step.cluster.as_deref().filter(|_| !plan.action.runs_on_operator_cluster());
-    match super::objects::tracked_object(plan, &key, object_cluster, scope, context) {
-        // Another attempt can create an object with the same name.
-        Ok(Some(object))
-            if tracked.iter().all(|other| soak_plan::object_key(other) != soak_plan::object_key(&object)) =>
-        {
-            if tracked.len() >= MAX_TRACKED_OBJECTS {
-                return fail(
-                    step,
-                    reason::TOO_MANY_OBJECTS,
-                    &format!(
-                        "the run already tracks {MAX_TRACKED_OBJECTS} objects; delete objects earlier with deleteAfter"
-                    ),
-                    context.now,
+    match objects::tracked_object(plan, &key, object_cluster, scope, context) {
+        Ok(object) => {
+            if object.is_some_and(|object| !objects::track(object, tracked)) {
+                let message = format!(
+                    "the run already tracks {MAX_TRACKED_OBJECTS} objects; delete objects earlier with deleteAfter"
                 );
+                return fail(step, reason::TOO_MANY_OBJECTS, &message, context.now);
             }
-            tracked.push(object);
         }
-        Ok(_) => {}
         Err(message) => return fail(step, reason::INVALID_EXPRESSION, &message, context.now),
     }
     if plan.action.is_internal() {

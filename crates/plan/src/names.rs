@@ -66,6 +66,7 @@ pub fn object_key(object: &TrackedObject) -> String {
         secret,
         delete_after: _,
         deletion_requested_at: _,
+        deleted_by_step: _,
     } = object;
     let location = match (cluster.as_str(), secret.as_str()) {
         ("", _) => String::new(),

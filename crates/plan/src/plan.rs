@@ -132,15 +132,18 @@ impl PhasePlan {
         self.steps.iter().any(|step| matches!(&step.item, Some(StepItem::Object { list, .. }) if list == name))
     }
 
-    /// Returns the failed step that ends the phase. A parallel group without `failFast` finishes first.
+    /// Returns the step that failed first, if a failure ends the phase. A parallel group without `failFast` finishes first.
     pub fn find_failed_step<'s>(&self, steps: &'s [StepStatus]) -> Option<&'s StepStatus> {
         let has_finished = |group: &StepGroup| steps[group.steps.clone()].iter().all(|step| step.state.is_final());
         let ends_phase = |index: usize| {
             let mut groups = self.groups.iter().filter(|group| group.steps.contains(&index));
-            !self.steps[index].continue_on_failure && groups.any(|group| group.fail_fast || has_finished(group))
+            groups.any(|group| group.fail_fast || has_finished(group))
         };
-        let mut failed = steps.iter().enumerate().filter(|(_, step)| step.state == StepState::Failed);
-        failed.find(|(index, _)| ends_phase(*index)).map(|(_, step)| step)
+        let has_failed =
+            |index: &usize| steps[*index].state == StepState::Failed && !self.steps[*index].continue_on_failure;
+        let mut failed = (0..steps.len().min(self.steps.len())).filter(has_failed);
+        let first = failed.clone().map(|index| &steps[index]).min_by_key(|step| step.failed_at());
+        first.filter(|_| failed.any(ends_phase))
     }
 
     /// Returns whether the engine evaluates expressions of the phase.
@@ -151,6 +154,7 @@ impl PhasePlan {
                 || !step.when.is_empty()
                 || !step.assertions.is_empty()
                 || step.action.created_object().is_some()
+                || matches!(step.action, Action::Delete(_))
         };
         self.when.is_some() || has_condition(&self.retry) || self.steps.iter().any(in_step)
     }

@@ -27,6 +27,7 @@ use tokio::{
 };
 
 use fetch::Fetcher;
+use soak_api::status::MonitorStatus;
 use soak_net::{
     clock,
     cluster::{Cluster, client::Account},
@@ -166,14 +167,13 @@ impl Monitors {
         }
     }
 
-    /// Returns the latest observations by monitor. `recorded` has the times until which samples are already stored; these samples are
-    /// discarded.
-    pub fn observations(&self, recorded: &BTreeMap<String, DateTime<Utc>>) -> BTreeMap<String, MonitorObservation> {
+    /// Returns the latest observations by monitor. Discards the samples that are already stored according to `statuses`.
+    pub fn observations(&self, statuses: &[MonitorStatus]) -> BTreeMap<String, MonitorObservation> {
         let mut all = BTreeMap::new();
         for (name, observation) in &self.observations {
             if let Some(observation) = &mut *observation.lock() {
-                if let Some(until) = recorded.get(name) {
-                    observation.discard_before(until.timestamp_millis());
+                if let Some(status) = statuses.iter().find(|it| it.name == *name) {
+                    observation.discard_stored(status);
                 }
                 all.insert(name.clone(), observation.clone());
             }

@@ -126,6 +126,7 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogTail>) -> StepRecor
         cluster,
         cluster_id: _,
         blocked_at: _,
+        due_at: _,
         pod,
         node,
         exit_code,

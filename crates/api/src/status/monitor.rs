@@ -98,16 +98,19 @@ pub struct MonitorStatus {
     /// Number of alerts that have fired.
     #[serde(default)]
     pub fired: u32,
-    /// Time for which the monitor has failed since the first cycle started, in milliseconds. A failure is added only when it ends, but
-    /// downtime of the operator during that failure is subtracted immediately. The value can therefore be negative until the failure ends.
+    /// Time for which the monitor has failed since the first cycle started, in milliseconds. The operator adds the duration of a failure
+    /// when the failure ends, but subtracts its own downtime immediately. The value can therefore be negative during a failure.
     #[serde(default)]
     pub failed_milliseconds: i64,
-    /// Samples of all recorded cycles, reduced to a limited number and encoded as a string.
+    /// Samples since the start of the run, reduced to a limited number and encoded as a string.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub series: String,
     /// Time of the last sample in `series`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub series_end: Option<DateTime<Utc>>,
+    /// Time at which the latest recorded section finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorded_until: Option<DateTime<Utc>>,
     /// Samples of each pod of a `podUsage` monitor, encoded like `series`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pods: Vec<PodUsage<String>>,

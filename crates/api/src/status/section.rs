@@ -203,6 +203,9 @@ pub struct StepStatus {
     /// because of a quota.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocked_at: Option<DateTime<Utc>>,
+    /// Time since which the step waits for an evaluation of the monitors that its conditions read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub due_at: Option<DateTime<Utc>>,
     /// Name of the pod of the current attempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<String>,
@@ -219,6 +222,13 @@ pub struct StepStatus {
     /// Last five earlier attempts, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous_attempts: Vec<PreviousAttempt>,
+}
+
+impl StepStatus {
+    /// Returns the time of the failure of a failed step. After a timeout, a pod can take its grace period to finish.
+    pub fn failed_at(&self) -> Option<DateTime<Utc>> {
+        self.stop_requested_at.into_iter().chain(self.finished_at).min()
+    }
 }
 
 /// State of a phase.

@@ -63,6 +63,15 @@ fn divide_risk(confidence: f64, intervals: usize) -> f64 {
     1.0 - (1.0 - confidence) / intervals.max(1) as f64
 }
 
+/// Statistic of a check.
+struct Measured {
+    measurement: Measurement,
+    /// Part of the message that names the pod or the baseline.
+    subject: String,
+    /// Number of samples, if the statistic uses only those of one pod.
+    samples: Option<u64>,
+}
+
 /// Inputs of one check.
 struct Evaluation<'a> {
     check: &'a CheckPlan,
@@ -81,18 +90,19 @@ impl Evaluation<'_> {
         let CheckPlan { name, metric, statistic, min_samples, .. } = self.check;
         let CheckSamples { values, problems, .. } = &self.samples;
         let counts_evaluations = self.monitor.is_some() && *statistic == Statistic::FailureRate;
-        let count = if counts_evaluations { problems.count() } else { values.count() };
+        let mut count = if counts_evaluations { problems.count() } else { values.count() };
         let measured = self.measure(values, range).filter(|_| count >= *min_samples);
         let (outcome, message) = match &measured {
-            Some((measurement, subject)) => {
+            Some(Measured { measurement, subject, samples }) => {
                 let (outcome, note) = self.decide(measurement, range);
+                count = samples.unwrap_or(count);
                 let (value, required) = (self.describe_value(measurement, count), self.describe_range(range));
                 (outcome, format!("{}{subject} is {value}; must be {required}{note}", self.title()))
             }
             None => (Outcome::Inconclusive, format!("{} is unknown: {}", self.title(), self.explain_unknown(count))),
         };
         let finite = |number: f64| number.is_finite().then_some(number);
-        let part = |select: fn(&Measurement) -> f64| measured.as_ref().and_then(|(it, _)| finite(select(it)));
+        let part = |select: fn(&Measurement) -> f64| measured.as_ref().and_then(|it| finite(select(&it.measurement)));
         let is_baseline = *statistic == Statistic::Change && count >= *min_samples && self.describe_gaps().is_none();
         let evidence = Evidence {
             metric: metric.name.clone(),
@@ -109,8 +119,7 @@ impl Evaluation<'_> {
         CheckResult { status: CheckStatus { name: name.clone(), outcome, message }, evidence }
     }
 
-    /// Returns the statistic, and the part of the message that names its pod or its baseline.
-    fn measure(&self, values: &Samples, range: Range) -> Option<(Measurement, String)> {
+    fn measure(&self, values: &Samples, range: Range) -> Option<Measured> {
         let (CheckSamples { divisors, problems, .. }, confidence) = (&self.samples, self.confidence);
         let measurement = match self.check.statistic {
             Statistic::Min => Measurement::exact(values.min()?),
@@ -134,10 +143,10 @@ impl Evaluation<'_> {
                     [run] => format!(" since run {run}"),
                     _ => format!(" since {} earlier runs", earlier.len()),
                 };
-                return Some((values.change(earlier, confidence)?, subject));
+                return Some(Measured { measurement: values.change(earlier, confidence)?, subject, samples: None });
             }
         };
-        Some((measurement, String::new()))
+        Some(Measured { measurement, subject: String::new(), samples: None })
     }
 
     /// Returns the highest number of restarts that a pod has had since its first sample. All restarts count if the pod was created
@@ -154,11 +163,11 @@ impl Evaluation<'_> {
     }
 
     /// Returns the growth of the pod with the worst outcome. The mean of several pods would hide the leak of one.
-    fn measure_worst_pod(&self, resource: &str, range: Range) -> Option<(Measurement, String)> {
+    fn measure_worst_pod(&self, resource: &str, range: Range) -> Option<Measured> {
         let (_, pods) = monitor::samples(self.monitor?, self.status, &self.context.observations.monitors);
         let confidence = divide_risk(self.confidence, pods.pods().len());
         let measure = |pod: &PodUsage<Series>| growth(pod.series.get(resource)?, range, confidence);
-        let all: Vec<_> = pods.pods().iter().filter_map(|pod| Some((measure(pod)?, &pod.pod))).collect();
+        let all: Vec<_> = pods.pods().iter().filter_map(|pod| Some((measure(pod)?, pod))).collect();
         let ignored = match pods.pods().len() - all.len() {
             0 => String::new(),
             count => format!(" ({count} of {} pods had too few samples)", pods.pods().len()),
@@ -170,7 +179,8 @@ impl Evaluation<'_> {
         let (worst, pod) = all
             .into_iter()
             .max_by(|(one, _), (other, _)| rank(one).cmp(&rank(other)).then(one.value.total_cmp(&other.value)))?;
-        Some((worst, format!(" in pod {pod}{ignored}")))
+        let samples = Some(pod.series.get(resource)?.total()?.count.into());
+        Some(Measured { measurement: worst, subject: format!(" in pod {}{ignored}", pod.pod), samples })
     }
 
     /// Returns the outcome. If the numbers alone don't explain it, also returns the end of the message.
@@ -193,7 +203,7 @@ impl Evaluation<'_> {
     /// Returns the end of a message if the recoveries that were not measured could change the outcome.
     fn describe_worst_case(&self, range: Range) -> Option<String> {
         let worst_case = self.samples.worst_case.as_ref()?;
-        let (measurement, _) = self.measure(worst_case, range)?;
+        let Measured { measurement, .. } = self.measure(worst_case, range)?;
         let count = worst_case.count().saturating_sub(self.samples.values.count());
         (measurement.compare(range, self.needs_proof) != Verdict::Passed)
             .then(|| format!("; {count} of the recoveries could not be measured, and may have taken too long"))

@@ -26,12 +26,12 @@ use soak_api::{
 };
 use soak_plan::{
     Effect, ObjectEventType, Observations, Plan,
-    expr::Scope,
+    expr::{Condition, Scope},
     monitor::{ActiveCondition, MonitorObservation, MonitorPlan, PodSeries, RulePlan},
     observations::CATCH_UP_TIME,
 };
 
-/// Maximum time that a cycle waits for an evaluation of its monitors.
+/// Maximum time that a cycle or a condition waits for an evaluation of its monitors.
 const EVALUATION_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 
 /// Minimum time between two status writes that show that the monitors are running.
@@ -51,9 +51,8 @@ pub fn scope(plan: &Plan, run: &SoakRun, attempt: u32) -> Scope {
 
 /// Returns the variable `monitors` of `when` and `assert`, with a summary of the samples since the start of the run.
 pub(super) fn variable(plan: &Plan, status: &SoakRunStatus, observations: &Observations) -> Value {
-    let statuses = status.alerts.iter().flat_map(|alerts| &alerts.monitors);
     let summarize = |monitor: &MonitorPlan| {
-        let fired = statuses.clone().find(|it| it.name == monitor.name).map_or(0, |it| it.fired);
+        let fired = status.monitors().iter().find(|it| it.name == monitor.name).map_or(0, |it| it.fired);
         let (series, _) = samples(monitor, status, &observations.monitors);
         let mut summary = json!({"samples": 0, "alerts": fired});
         if let Some(total) = series.total() {
@@ -73,13 +72,22 @@ pub fn samples(
     status: &SoakRunStatus,
     observations: &BTreeMap<String, MonitorObservation>,
 ) -> (Series, PodSeries) {
-    let mut statuses = status.alerts.iter().flat_map(|alerts| &alerts.monitors);
-    let stored = statuses.find(|it| it.name == monitor.name).cloned().unwrap_or_default();
-    let (mut series, mut pods) = (run_series(&stored, monitor), pod_series(&stored, monitor));
-    if let Some(observation) = observations.get(&monitor.name) {
+    let stored = status.monitors().iter().find(|it| it.name == monitor.name).cloned().unwrap_or_default();
+    samples_until(monitor, &stored, observations.get(&monitor.name), i64::MAX)
+}
+
+/// Returns the samples in the status, and those of an observation up to `until` milliseconds after 1970.
+fn samples_until(
+    monitor: &MonitorPlan,
+    stored: &MonitorStatus,
+    observation: Option<&MonitorObservation>,
+    until: i64,
+) -> (Series, PodSeries) {
+    let (mut series, mut pods) = (run_series(stored, monitor), pod_series(stored, monitor));
+    if let Some(observation) = observation {
         let from = stored.series_end.map_or(i64::MIN, |at| at.timestamp_millis());
-        series.merge_range(&observation.series, from, i64::MAX);
-        pods.merge_range(&observation.pods, from, i64::MAX);
+        series.merge_range(&observation.new_series, from, until);
+        pods.merge_range(&observation.new_pods, from, until);
     }
     (series, pods)
 }
@@ -119,7 +127,7 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     if let Some(cycle) = status.current_section.as_ref().filter(|it| it.section == SectionKind::Cycle) {
         alerts.first_cycle_at.get_or_insert(cycle.started_at);
     }
-    if status.termination.is_none() && plan.monitors.iter().any(affects_verdict) {
+    if status.termination.is_none() {
         measure_downtime(&mut alerts, context);
     }
     let observations = context.observations;
@@ -391,21 +399,24 @@ pub(super) fn cycle_failure(
     })
 }
 
-/// Moves the samples of a finished section to the status and removes old resolved alerts.
-pub(super) fn archive_section(plan: &Plan, until: DateTime<Utc>, status: &mut SoakRunStatus, context: &Context<'_>) {
+/// Adds the samples up to `until` to the status, so that they survive a restart of the operator.
+pub(super) fn store_samples(plan: &Plan, until: DateTime<Utc>, status: &mut SoakRunStatus, context: &Context<'_>) {
     let Some(alerts) = &mut status.alerts else { return };
     for monitor in &plan.monitors {
         let Some(observation) = context.observations.monitors.get(&monitor.name) else { continue };
         let stored = monitor_status(alerts, &monitor.name);
-        let mut series = run_series(stored, monitor);
-        let from = stored.series_end.map_or(i64::MIN, |at| at.timestamp_millis());
-        series.merge_range(&observation.series, from, until.timestamp_millis());
+        let (series, pods) = samples_until(monitor, stored, Some(observation), until.timestamp_millis());
         stored.series = if series.is_empty() { String::new() } else { series.to_text() };
-        let mut pods = pod_series(stored, monitor);
-        pods.merge_range(&observation.pods, from, until.timestamp_millis());
         stored.pods = pods.to_text();
-        stored.series_end = Some(until);
+        stored.series_end = stored.series_end.max(Some(until));
     }
+}
+
+/// Stores the samples of a finished section and removes old resolved alerts.
+pub(super) fn archive_section(plan: &Plan, until: DateTime<Utc>, status: &mut SoakRunStatus, context: &Context<'_>) {
+    store_samples(plan, until, status, context);
+    let Some(alerts) = &mut status.alerts else { return };
+    alerts.monitors.iter_mut().for_each(|monitor| monitor.recorded_until = Some(until));
     let resolved = alerts.items.iter().filter(|alert| alert.state == AlertState::Resolved).count();
     let mut excess = resolved.saturating_sub(RECENT_ALERTS);
     alerts.items.retain(|alert| {
@@ -460,17 +471,38 @@ pub(super) fn resolve_all(status: &mut SoakRunStatus, context: &mut Context<'_>)
 /// Returns whether a cycle whose phases finished at `finished_at` must wait for a monitor that affects the verdict. Such a monitor
 /// needs an evaluation since the operator started. If it watches objects, it must also have read them after the last step.
 pub(super) fn awaits_evaluation(plan: &Plan, finished_at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
-    let is_outdated = context.outdated_until().is_some_and(|until| !context.has_reached(until));
-    // Evaluations fail until the watches have caught up after an outage.
-    let due_at = context.observations.interrupted_at.map_or(finished_at, |at| finished_at.max(at + CATCH_UP_TIME));
-    let mut is_missing = false;
     let is_awaited = |monitor: &&MonitorPlan| can_fail_cycle(monitor) || monitor.is_checked && monitor.is_watching();
-    for monitor in plan.monitors.iter().filter(is_awaited) {
+    awaits_any(plan.monitors.iter().filter(is_awaited), finished_at, context)
+}
+
+/// Returns whether conditions must wait, because a monitor that they read has not read its objects since `due_at`.
+pub(super) fn delays_conditions<'a>(
+    monitors: &[MonitorPlan],
+    conditions: &(impl Iterator<Item = &'a Condition> + Clone),
+    due_at: DateTime<Utc>,
+    context: &mut Context<'_>,
+) -> bool {
+    let is_awaited =
+        |it: &&MonitorPlan| it.is_watching() && conditions.clone().any(|condition| it.is_read_by(condition));
+    awaits_any(monitors.iter().filter(is_awaited), due_at, context)
+}
+
+/// Returns whether one of the monitors lacks an evaluation, and [`EVALUATION_TIMEOUT`] has not passed since `since`.
+fn awaits_any<'a>(
+    monitors: impl Iterator<Item = &'a MonitorPlan>,
+    since: DateTime<Utc>,
+    context: &mut Context<'_>,
+) -> bool {
+    // Evaluations fail until the watches have caught up after an outage.
+    let due_at = context.observations.interrupted_at.map_or(since, |at| since.max(at + CATCH_UP_TIME));
+    let mut is_missing = false;
+    for monitor in monitors {
+        let is_outdated = context.outdated_until().is_some_and(|until| !context.has_reached(until));
         let is_new = !context.observations.monitors.contains_key(&monitor.name);
         is_missing |=
             monitor.is_watching() && request_evaluation(&monitor.name, due_at, context) || is_outdated || is_new;
     }
-    is_missing && !context.has_reached(finished_at + EVALUATION_TIMEOUT)
+    is_missing && !context.has_reached(since + EVALUATION_TIMEOUT)
 }
 
 /// Requests an evaluation of a monitor, unless one has started since `at`. Returns whether it has requested one.

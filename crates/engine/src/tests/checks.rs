@@ -167,8 +167,8 @@ fn monitored(source: Value, fields: Value, subjects: impl Fn(u32) -> Option<Vec<
         let observation = world.monitors.entry("m".into()).or_insert_with(|| MonitorObservation::new(&plan, at));
         observation.update(at, result, true);
         let alerts = world.advance_seconds(1).alerts.unwrap_or_default();
-        if let Some(stored) = alerts.monitors.first().and_then(|it| it.series_end) {
-            world.monitors.values_mut().for_each(|it| it.discard_before(stored.timestamp_millis()));
+        if let Some(stored) = alerts.monitors.first() {
+            world.monitors.values_mut().for_each(|it| it.discard_stored(stored));
         }
     }
     world.status()
@@ -409,6 +409,34 @@ fn usage_that_fails_check_survives_restart_of_operator() {
         }
         expect(&world.status(), RunPhase::Failed, "is 1 ");
     }
+}
+
+#[test]
+fn leak_is_found_although_operator_restarts_at_end_of_only_cycle() {
+    let fields = json!({"metric": "monitors.m.memory", "statistic": "GrowthPerHour", "max": "1Mi"});
+    let sleep = json!([{"name": "nap", "sleep": {"duration": "300s"}}]);
+    let monitors = json!([{"name": "m", "interval": "1s", "podUsage": {}}]);
+    let mut world = World::new(merge(spec_with_steps(sleep), json!({"monitors": monitors, "criteria": check(fields)})));
+    let plan = world.plan().monitors[0].clone();
+    for second in 0..=300 {
+        if second == 295 {
+            world.monitors.clear();
+        }
+        let pod = |name: &str, memory| Subject {
+            name: name.into(),
+            sample: None,
+            value: json!({"uid": name, "memory": memory}),
+        };
+        let at = world.now;
+        let observation = world.monitors.entry("m".into()).or_insert_with(|| MonitorObservation::new(&plan, at));
+        observation.update(at, evaluate(&plan, &Scope::new(), vec![pod("a", 1_000 * second), pod("b", 1)]), true);
+        if let Some(stored) = world.advance_seconds(1).monitors().first() {
+            world.monitors.values_mut().for_each(|it| it.discard_stored(stored));
+        }
+    }
+    expect(&world.status(), RunPhase::Failed, "in pod a is 3.4");
+    let samples = world.status().check_results()[0].evidence.samples;
+    assert!((285..=300).contains(&samples), "{samples} samples of one pod");
 }
 
 #[test]

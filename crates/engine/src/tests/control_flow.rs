@@ -477,3 +477,26 @@ fn cycle_times_out_while_phase_waits_for_retry() {
     let mut world = World::new(json!({"cycleTimeout": "10s", "phases": [phase]})).behavior("say", &[FAILS]);
     assert_eq!(world.advance_seconds(11).cycles.failed, 1);
 }
+
+#[test]
+fn first_failure_in_group_without_fail_fast_is_cause() {
+    let group = json!({"name": "g", "failFast": false, "parallel": [pod("late"), pod("early")]});
+    let fails_later = [Behavior::Fails(TimeDelta::seconds(9), 1)];
+    for late in ["g/late", "load"] {
+        let world = World::new(spec_with_steps(json!([background("load"), group])));
+        let world = world.behavior("load", &[Behavior::Runs]).behavior("g/late", &[Behavior::Runs]);
+        let mut world = world.behavior(late, &fails_later).behavior("g/early", &[FAILS]);
+        world.run_for(HOUR);
+        world.check_failure("NonZeroExit: work: step g/early");
+    }
+}
+
+#[test]
+fn timeout_counts_as_failure_before_pod_has_stopped() {
+    let early = pod_with("early", &json!({"timeout": "1s"}));
+    let group = json!({"name": "g", "failFast": false, "parallel": [pod("late"), early]});
+    let world = World::new(spec_with_steps(json!([group]))).behavior("g/early", &[Behavior::IgnoresStop]);
+    let mut world = world.behavior("g/late", &[Behavior::Fails(TimeDelta::seconds(20), 1)]);
+    world.run_for(HOUR);
+    world.check_failure("StopTimeout: work: step g/early");
+}

@@ -259,3 +259,23 @@ fn object_that_is_applied_again_counts_once() {
     }
     assert_eq!(world.status().cycles.succeeded, 2);
 }
+
+#[test]
+fn object_that_step_has_deleted_does_not_count() {
+    let name = "m${cycle.number}";
+    let apply = |name| json!({"manifest": {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}});
+    for (deleted, succeeded) in [(name, 70), ("other", 63)] {
+        let mut world = World::new(spec_with_steps(json!([
+            {"name": "create", "apply": apply(name)},
+            {"name": "delete", "delete": {"objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": deleted}}},
+        ])));
+        world.edit(json!({"cycles": 70, "setup": [{"name": "keep", "apply": apply("kept")}]}));
+        while world.reconcile() {
+            for (key, _) in live_attempts(&world.status()) {
+                world.finish_step(key, StepResult::succeeded());
+            }
+        }
+        assert_eq!(world.status().cycles.succeeded, succeeded);
+        assert!(world.deleted_objects.contains(&"v1 ConfigMap ns/kept".to_owned()));
+    }
+}

@@ -8,7 +8,11 @@ use serde_json::Value;
 use super::{MonitorPlan, PodSeries, Source, usage};
 use crate::expr::{Expression, Scope};
 use soak_analysis::{Series, Sketch};
-use soak_api::{monitor::AlertPolicy, status::PodUsage, text};
+use soak_api::{
+    monitor::AlertPolicy,
+    status::{MonitorStatus, PodUsage},
+    text,
+};
 
 /// Maximum magnitude of a sample.
 const MAX_SAMPLE: f64 = 1e30;
@@ -200,12 +204,16 @@ pub struct MonitorObservation {
     pub active_conditions: BTreeMap<(usize, String), ActiveCondition>,
     /// Conditions that the last evaluation could not determine. Unset if it failed as a whole.
     failed_conditions: Option<BTreeSet<(usize, String)>>,
-    /// Samples that are not in the status yet.
+    /// Samples that are not in a record yet.
     pub series: Series,
+    /// Samples that are not in the status yet.
+    pub new_series: Series,
     /// Like `series`, but without the extra samples of new conditions. Empty unless a check reads the monitor.
     pub regular_series: Series,
-    /// Resource usage of pods that is not in the status yet.
+    /// Resource usage of pods that is not in a record yet.
     pub pods: PodSeries,
+    /// Resource usage of pods that is not in the status yet.
+    pub new_pods: PodSeries,
     /// Result of each evaluation: 1 if an alert condition was true, otherwise 0. Empty unless a check reads the monitor.
     pub failures: Series,
     /// Like `failures`, but only for the evaluations that had a sample.
@@ -242,15 +250,21 @@ impl MonitorObservation {
             interval_milliseconds: width,
             is_checked: plan.is_checked,
             series: Series::new(MAX_BUCKETS, width),
+            new_series: Series::new(MAX_BUCKETS, width),
             regular_series: Series::new(MAX_BUCKETS, width),
             pods: PodSeries::new(MAX_POD_BUCKETS, width),
+            new_pods: PodSeries::new(MAX_POD_BUCKETS, width),
             is_recorded: false,
             is_new: true,
         }
     }
 
-    /// Removes the samples that are in the status, which end at or before `millis` milliseconds after 1970.
-    pub fn discard_before(&mut self, millis: i64) {
+    /// Removes the samples that are already in the status or in a record.
+    pub fn discard_stored(&mut self, status: &MonitorStatus) {
+        let [stored, millis] =
+            [status.series_end, status.recorded_until].map(|at| at.map_or(i64::MIN, |at| at.timestamp_millis()));
+        self.new_series.discard_before(stored);
+        self.new_pods.discard_before(stored);
         self.series.discard_before(millis);
         self.regular_series.discard_before(millis);
         self.pods.discard_before(millis);
@@ -300,8 +314,7 @@ impl MonitorObservation {
     }
 
     /// Adds an evaluation and returns whether an alert or a check may have changed. This is always the case for the first evaluation,
-    /// because an alert
-    /// in the status may have ended while the operator was not running.
+    /// because an alert in the status may have ended while the operator was not running.
     ///
     /// `sampled` is true for evaluations at regular intervals, whose samples are added to the series. The samples of new conditions are
     /// always added, so that the series shows the cause of an alert. So are new extremes, if a check reads the monitor.
@@ -342,6 +355,7 @@ impl MonitorObservation {
                 (sample, sampled || is_extreme || self.has_new_condition(&name, &matched_rules))
             {
                 self.series.record(now.timestamp_millis(), sample);
+                self.new_series.record(now.timestamp_millis(), sample);
                 if sampled && self.is_checked {
                     self.regular_series.record(now.timestamp_millis(), sample);
                 }
@@ -366,6 +380,7 @@ impl MonitorObservation {
             }
         }
         self.pods.record(now.timestamp_millis(), &pods);
+        self.new_pods.record(now.timestamp_millis(), &pods);
         changed |= self.is_checked && !pods.is_empty();
         changed |= active_conditions.len() != before || self.failed_conditions.as_ref() != Some(&failed_conditions);
         self.active_conditions = active_conditions;

@@ -108,11 +108,16 @@ pub struct MonitorPlan {
     pub value: Option<Expression>,
     /// Alert rules. The last one reports a failing monitor.
     pub rules: Vec<RulePlan>,
-    /// Whether a check, a coverage condition or an assertion reads the samples.
+    /// Whether a check or a condition of the run reads the samples.
     pub is_checked: bool,
 }
 
 impl MonitorPlan {
+    /// Returns whether a condition reads the samples or alerts of the monitor.
+    pub fn is_read_by(&self, condition: &Condition) -> bool {
+        condition.references().any(|it| it.variable == "monitors" && it.field.is_none_or(|name| name == self.name))
+    }
+
     /// Returns whether the monitor is also evaluated after each change of its objects.
     pub const fn is_watching(&self) -> bool {
         matches!(self.source, Source::Resource(_) | Source::PodHealth(_))

@@ -1,7 +1,7 @@
 //! Parsed success criteria.
 
 use super::{
-    CheckPlan, PhasePlan, PlanError,
+    CheckPlan, PhasePlan, PlanError, StepPlan,
     checks::Metrics,
     parse_fraction,
     references::{KnownNames, check_unique},
@@ -96,17 +96,17 @@ fn parse_checks(
     Ok(all)
 }
 
-/// Marks the monitors that assertions or coverage conditions read.
+/// Marks the monitors that the conditions of phases, steps or the coverage read.
 pub(super) fn mark_monitors<'a>(
     monitors: &mut [MonitorPlan],
     phases: impl Iterator<Item = &'a PhasePlan>,
     coverage: &'a [CoveragePlan],
 ) {
-    let assertions = phases.flat_map(|phase| &phase.steps).flat_map(|step| &step.assertions);
-    let conditions = assertions.map(|it| &it.condition).chain(coverage.iter().map(|it| &it.condition));
-    for reference in conditions.flat_map(Condition::references).filter(|it| it.variable == "monitors") {
+    let conditions =
+        phases.flat_map(|phase| phase.when.iter().chain(phase.steps.iter().flat_map(StepPlan::conditions)));
+    for condition in conditions.chain(coverage.iter().map(|it| &it.condition)) {
         for monitor in monitors.iter_mut() {
-            monitor.is_checked |= reference.field.is_none_or(|name| name == monitor.name);
+            monitor.is_checked |= monitor.is_read_by(condition);
         }
     }
 }

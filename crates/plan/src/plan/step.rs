@@ -88,6 +88,11 @@ pub struct StepPlan {
 }
 
 impl StepPlan {
+    /// Returns the conditions that the engine evaluates when the step starts.
+    pub fn conditions(&self) -> impl Iterator<Item = &Condition> + Clone {
+        self.when.iter().chain(self.assertions.iter().map(|assertion| &assertion.condition))
+    }
+
     /// Returns the variables of the step's expressions: those of its section, and its item.
     pub fn scope<'s>(&self, section: &'s Scope) -> Cow<'s, Scope> {
         match self.item.as_ref().and_then(|item| item.value(section)) {

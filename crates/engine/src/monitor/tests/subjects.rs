@@ -218,10 +218,23 @@ fn alert_keeps_its_state_if_request_fails_and_ends_if_field_is_omitted() {
 }
 
 #[test]
-fn monitor_that_assertion_reads_affects_verdict() {
-    let cleanup = json!([{"name": "calm", "assert": {"conditions": [{"expression": "monitors.m.alerts == 0"}]}}]);
-    let world = start(json!({"monitors": two_monitors(), "cleanup": cleanup}));
-    assert_eq!(world.plan().monitors.iter().map(|it| it.is_checked).collect::<Vec<_>>(), [true, false]);
+fn monitor_that_condition_reads_affects_verdict() {
+    let condition = "monitors.m.alerts == 0";
+    for step in [
+        json!({"name": "calm", "assert": {"conditions": [{"expression": condition}]}}),
+        json!({"name": "calm", "when": condition, "sleep": {"duration": "1s"}}),
+    ] {
+        let world = start(json!({"monitors": two_monitors(), "cleanup": [step]}));
+        assert_eq!(world.plan().monitors.iter().map(|it| it.is_checked).collect::<Vec<_>>(), [true, false]);
+    }
+}
+
+#[test]
+fn samples_survive_restart_although_monitor_does_not_affect_verdict() {
+    let mut world = world(json!({}));
+    (1..=20).for_each(|seconds| world.evaluate(seconds, Some(1.0)));
+    world.monitors.clear();
+    assert_eq!(variable(world.plan(), &world.status(), &world.observe())["m"]["samples"], 19);
 }
 
 #[test]
@@ -326,4 +339,27 @@ fn next_cycle_does_not_start_with_outdated_alert() {
     assert_eq!((status.cycles.failed, status.current_section), (1, None));
     let cycle = evaluate(3_602, 3_602, 1.0).current_section.unwrap();
     assert_eq!(cycle_failure(world.plan(), &cycle, &world.status(), &[AlertPolicy::FailCycle], at(3_603)), None);
+}
+
+#[test]
+fn conditions_wait_until_monitor_has_read_objects_after_previous_step() {
+    let (nap, is_low) = (json!({"name": "nap", "sleep": {"duration": "10s"}}), "monitors.m.alerts == 0");
+    let fails = json!({"conditions": [{"expression": "false"}]});
+    for (first, second) in [
+        (json!([nap, {"name": "low", "assert": {"conditions": [{"expression": is_low}]}}]), "false".to_owned()),
+        (json!([nap, {"name": "high", "when": format!("!({is_low})"), "assert": fails}]), "false".to_owned()),
+        (json!([nap]), format!("!({is_low})")),
+    ] {
+        let alerts = json!([{"name": "High", "when": "value > 10.0"}]);
+        let mut world = start(json!({
+            "monitors": [{"name": "m", "resource": {"apiVersion": "v1", "kind": "ConfigMap"}, "alerts": alerts}],
+            "phases": [{"name": "a", "steps": first}, {"name": "b", "when": second, "steps": [{"name": "s", "assert": fails}]}],
+        }));
+        world.evaluate(5, Some(1.0));
+        world.monitors.get_mut("m").unwrap().read_at = Some(at(5));
+        world.advance_seconds(6);
+        world.monitors.get_mut("m").unwrap().read_at = Some(at(11));
+        world.evaluate(11, Some(11.0));
+        world.check_failure(reason::ASSERTION_FAILED);
+    }
 }
