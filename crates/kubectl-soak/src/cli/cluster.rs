@@ -277,7 +277,12 @@ impl Cluster {
             allowed_urls: vec![spec.url.clone()],
             tenant_client: Some(store_client()?),
         };
-        Ok(results::connect(spec, secret.as_ref(), &settings)?)
+        let mut spec = spec.clone();
+        if spec.secret_name.is_some() && secret.is_none() {
+            // The author of the run must not choose the server that receives the credentials of the user.
+            (spec.endpoint, spec.region) = (None, None);
+        }
+        Ok(results::connect(&spec, secret.as_ref(), &settings)?)
     }
 }
 

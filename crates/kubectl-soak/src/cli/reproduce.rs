@@ -37,7 +37,9 @@ const OMITTED_FIELDS: [&str; 17] = [
     "rerunToken",
 ];
 /// Fields whose whole value is an expression.
-const EXPRESSION_FIELDS: [&str; 3] = ["successCondition", "failureCondition", "when"];
+const EXPRESSION_FIELDS: [&str; 3] = ["successCondition", "failureCondition", "expression"];
+/// Fields of a step that could skip it, repeat it or hide its failure.
+const OMITTED_STEP_FIELDS: [&str; 5] = ["when", "retry", "continueOnFailure", "background", "readyCondition"];
 
 /// Matches embedded expressions. Also matches the escape sequence `$${`, so that it can be skipped.
 static EMBEDDED_EXPRESSION: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"\$\$\{|\$\{[^}]*\}").ok());
@@ -82,10 +84,12 @@ pub fn manifest(run: &SoakRun, records: &RunRecords, record: &CycleRecord, step:
         step_spec["forEach"] = json!({"items": [item.replace("${", "$${")]});
     }
     if let Some(fields) = step_spec.as_object_mut() {
-        fields.retain(|field, _| !["retry", "background", "readyCondition"].contains(&field.as_str()));
+        fields.retain(|field, _| !OMITTED_STEP_FIELDS.contains(&field.as_str()));
     }
     Inputs::from_record(record, step).substitute(&mut step_spec, false)?;
-    let mut phase_spec = json!({"name": phase, "steps": [step_spec]});
+    // The names of the setup and the cleanup are reserved.
+    let mut phase_spec =
+        json!({"name": if record.section == SectionKind::Cycle { phase } else { "main" }, "steps": [step_spec]});
     if !timeout.is_null() {
         phase_spec["timeout"] = timeout;
     }
@@ -100,6 +104,13 @@ pub fn manifest(run: &SoakRun, records: &RunRecords, record: &CycleRecord, step:
         )?;
         fields.insert("roles".into(), json!(roles));
     }
+    // The retention of the store must not delete the original run to make room for this one.
+    if let Some(Value::String(url)) = fields.get_mut("results").and_then(|it| it.pointer_mut("/objectStore/url")) {
+        *url = format!("{}/_reproduced", url.strip_suffix('/').unwrap_or(url));
+    }
+    let new_spec = serde_json::from_value(json!(fields)).map_err(|error| error.to_string())?;
+    Plan::parse(&new_spec)
+        .map_err(|error| format!("the step can't run alone: {error}; rerun the whole run instead"))?;
     let name = path.rsplit('/').next().unwrap_or(path);
     let run_name = run.metadata.name.as_deref().unwrap_or_default();
     Ok(json!({
@@ -292,6 +303,7 @@ mod tests {
             "spec": {
                 "serviceAccountName": "soak", "cycles": 20, "cooldown": "1m", "parameters": [{"name": "image", "value": "x:0"}],
                 "clusters": [{"name": "hub-a"}, {"name": "hub-b"}],
+                "results": {"objectStore": {"url": "s3://results/nightly/"}},
                 "roles": {"primary": "hub-a", "secondary": "hub-b"}, "roleSwapPolicy": "AfterSuccess",
                 "phases": [{"name": "work", "timeout": "5m", "steps": [
                     {"name": "load-test", "sleep": {"duration": "1s"}}, checks,
@@ -329,6 +341,16 @@ mod tests {
         assert_eq!(spec["roles"], json!({"primary": "hub-b", "secondary": "hub-a"}));
         assert_eq!(spec["parameters"], json!([{"name": "image", "value": "x:0"}]), "tenants can forge records");
         assert_eq!(manifest["metadata"], json!({"generateName": "nightly-rpo-", "namespace": "team"}));
+    }
+
+    #[test]
+    fn reproduced_assertion_fails_again_without_affecting_stored_runs() {
+        let assert = |expression: &str| json!({"conditions": [{"expression": expression}]});
+        let step = |expression| json!({"name": "rpo", "continueOnFailure": true, "assert": assert(expression)});
+        let spec = &reproduce(step("cycle.number > steps['load-test'].outputs.rows")).unwrap()["spec"];
+        assert_eq!(spec["phases"][0]["steps"], json!([{"name": "rpo", "assert": assert("7 > 41")}]));
+        assert_eq!(spec["results"]["objectStore"]["url"], "s3://results/nightly/_reproduced");
+        assert!(reproduce(step("monitors.m.alerts == 0")).unwrap_err().contains("can't run alone"));
     }
 
     #[test]

@@ -219,7 +219,12 @@ impl StoreBuilder<'_> {
     }
 
     fn uses_http(&self) -> bool {
-        self.spec.endpoint.as_deref().is_some_and(|endpoint| endpoint.starts_with("http://"))
+        let from_environment = std::env::var("AWS_ENDPOINT_URL").ok().filter(|_| self.secret.is_none());
+        self.spec
+            .endpoint
+            .as_ref()
+            .or(from_environment.as_ref())
+            .is_some_and(|endpoint| endpoint.starts_with("http://"))
     }
 
     /// Returns the error for an invalid configuration. With a Secret, it omits the message of the builder, which can contain credentials.
