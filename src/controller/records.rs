@@ -366,7 +366,11 @@ async fn store_summary_record(task_ctx: &TaskContext, summary: &SummaryRecord) -
     objects.write_index(run, clock::now()).await?;
     let retention = task_ctx.run.spec.results.object_store.as_ref().and_then(|store| store.retention.as_ref());
     if let Some(retention) = retention {
-        match objects.delete_expired(run, retention, clock::now()).await {
+        // Otherwise, failed runs would displace the last successful one, and their regression would become the next baseline.
+        let uses_last_runs = task_ctx.plan.criteria.baseline.as_ref().is_some_and(|it| it.last_runs.is_some());
+        let checks = task_ctx.run.status.as_ref().and_then(|status| status.checks.as_ref()).filter(|_| uses_last_runs);
+        let baseline = checks.map_or(&[][..], |checks| &checks.baseline.runs);
+        match objects.delete_expired(run, baseline, retention, clock::now()).await {
             Ok(0) => {}
             Ok(count) => info!(count, "deleted old runs from the object store"),
             // The next run that finishes tries this again.

@@ -74,13 +74,14 @@ impl ObjectStoreClient {
         Ok(Some(IndexedFile { path, bytes: file.size, digest }))
     }
 
-    /// Deletes finished run attempts that exceed the retention of the namespace. Keeps the attempt `run`. Returns the number of deleted
-    /// attempts.
+    /// Deletes finished run attempts that exceed the retention of the namespace. Keeps the attempt `run`, and the runs with the names in
+    /// `baseline`. Returns the number of deleted attempts.
     ///
     /// The index of an attempt is deleted last, so that the next cleanup can continue an interrupted deletion.
     pub async fn delete_expired(
         &self,
         run: &RunRef,
+        baseline: &[String],
         retention: &ArchiveRetention,
         now: DateTime<Utc>,
     ) -> Result<usize, StoreError> {
@@ -98,7 +99,9 @@ impl ObjectStoreClient {
         })
         .await?;
         let attempts: Vec<StoredAttempt> = attempts.into_values().collect();
-        let expired_attempts = find_expired(&attempts, &self.attempt_directory(run), retention, now);
+        let mut expired_attempts = find_expired(&attempts, &self.attempt_directory(run), retention, now);
+        let kept: Vec<Path> = baseline.iter().map(|name| root.clone().join(name.as_str())).collect();
+        expired_attempts.retain(|attempt| !kept.iter().any(|run| attempt.directory.prefix_matches(run)));
         for attempt in &expired_attempts {
             let index = attempt.directory.clone().join(INDEX_FILE);
             let files = self.list_files(&attempt.directory).await?.into_iter().map(|file| file.location);
@@ -223,12 +226,14 @@ mod tests {
         assert_eq!(index.files[0].digest.as_deref(), Some(record.text().digest()));
         let retention = ArchiveRetention { max_runs: Some(1), ..ArchiveRetention::default() };
         assert_eq!(
-            objects.delete_expired(&old, &retention, now + TimeDelta::seconds(1)).await.unwrap(),
+            objects.delete_expired(&old, &[], &retention, now + TimeDelta::seconds(1)).await.unwrap(),
             0,
             "the latest run is kept"
         );
         objects.write_file(&new, "summary.json", b"{}".to_vec()).await.unwrap();
-        assert_eq!(objects.delete_expired(&new, &retention, now + TimeDelta::seconds(1)).await.unwrap(), 1);
+        let baseline = [old.name.clone()];
+        assert_eq!(objects.delete_expired(&new, &baseline, &retention, now + TimeDelta::seconds(1)).await.unwrap(), 0);
+        assert_eq!(objects.delete_expired(&new, &[], &retention, now + TimeDelta::seconds(1)).await.unwrap(), 1);
         assert!(!objects.has_record(&old, RecordPart::Cycle(12)).await.unwrap());
         assert!(objects.has_record(&new, RecordPart::Summary).await.unwrap());
         assert_eq!(objects.read_file(&old, INDEX_FILE).await.unwrap(), None);
