@@ -14,7 +14,7 @@ monitors:
       selector: {matchLabels: {app: shop}}
     alerts:
       - name: MemoryNearLimit
-        when: usage.memory > 0.9 * usage.memoryLimit
+        when: has(usage.memory) && has(usage.memoryLimit) && usage.memory > 0.9 * usage.memoryLimit
         for: 5m
   - name: replicas
     resource:

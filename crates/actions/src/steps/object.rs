@@ -235,7 +235,11 @@ fn summarize_rollout(object: &Value) -> String {
     };
     let (available, updated) =
         (count("availableReplicas", "numberAvailable"), count("updatedReplicas", "updatedNumberScheduled"));
-    let updated = if object["kind"] == "ReplicaSet" { String::new() } else { format!(", {updated} updated") };
+    let updated = match count("replicas", "currentNumberScheduled").saturating_sub(updated) {
+        _ if object["kind"] == "ReplicaSet" => String::new(),
+        ..=0 => format!(", {updated} updated"),
+        old => format!(", {updated} updated, {old} old"),
+    };
     let is_problem = |it: &&Value| {
         it["type"] == "Progressing" && it["status"] == "False"
             || it["type"] == "ReplicaFailure" && it["status"] == "True"
@@ -273,8 +277,8 @@ mod tests {
         assert_eq!(status_summary(&object), "; Ready is False: no leader");
         assert_eq!(status_summary(&serde_json::json!({})), "");
         let conditions = json!([{"type": "Available", "status": "True"}, {"type": "Progressing", "status": "False", "message": "timed out"}]);
-        let status = json!({"availableReplicas": 3, "updatedReplicas": 1, "conditions": conditions});
+        let status = json!({"replicas": 4, "availableReplicas": 3, "updatedReplicas": 1, "conditions": conditions});
         let stuck = json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": 3}, "status": status});
-        assert_eq!(status_summary(&stuck), "; pods: 3 desired, 1 updated, 3 available; timed out");
+        assert_eq!(status_summary(&stuck), "; pods: 3 desired, 1 updated, 3 old, 3 available; timed out");
     }
 }
