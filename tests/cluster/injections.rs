@@ -386,6 +386,44 @@ async fn restored_object_belongs_to_restored_owner() {
 }
 
 #[tokio::test]
+async fn server_side_apply_can_remove_fields_after_revert() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    for (kind, fault) in [("delete", json!({"restore": true})), ("patch", json!({"patch": {"data": {"other": "2"}}}))] {
+        create_map(&namespace, kind).await;
+        let target = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": kind});
+        inject(&namespace, kind, json!({"target": target, kind: fault, "duration": "1s"})).await;
+        wait_until(&namespace, kind, InjectionPhase::Recovered).await;
+        let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": kind}, "data": {"mode": "new"}});
+        assert_eq!(namespace.apply(map).await["data"], json!({"mode": "new"}), "{kind}");
+    }
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn fault_waits_if_role_could_not_be_restored() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    let (group, verbs) = ("rbac.authorization.k8s.io", ["get", "list", "create", "patch", "delete"]);
+    namespace.allow("roles", json!([{"apiGroups": [group], "resources": ["roles"], "verbs": verbs}])).await;
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["delete"]}]);
+    let version = format!("{group}/v1");
+    namespace.apply(json!({"apiVersion": version, "kind": "Role", "metadata": {"name": "app"}, "rules": rules})).await;
+    let target = json!({"apiVersion": version, "kind": "Role", "name": "app"});
+    let patch = json!({"type": "Merge", "patch": {"rules": []}});
+    for (kind, fault) in [("delete", json!({"restore": true})), ("patch", patch)] {
+        inject(&namespace, kind, json!({"target": target, kind: fault, "duration": "1s"})).await;
+        wait_for("the missing permission", || async {
+            let status = injections(&namespace).get(kind).await.ok()?.status?;
+            assert_eq!(status.phase, InjectionPhase::Pending, "{status:#?}");
+            status.message.contains("attempting to grant").then_some(())
+        })
+        .await;
+    }
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn effect_whose_probe_never_responds_delays_fault() {
     let namespace = create_namespace().await;
     let _operator = start_operator(&namespace);

@@ -1,7 +1,6 @@
 //! Attacks by a tenant who tries to use up the limits that all tenants share.
 
 use std::{
-    collections::BTreeMap,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -140,7 +139,7 @@ async fn slow_servers_of_one_tenant_do_not_delay_monitors_of_others() {
     tokio::time::sleep(Duration::from_millis(500)).await;
     let victim = start_monitors("victim", 1, "http://127.0.0.1:1/");
     let evaluated = timeout(Duration::from_secs(3), async {
-        while victim.observations(&BTreeMap::new()).is_empty() {
+        while victim.observations(&[]).is_empty() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     });

@@ -371,7 +371,7 @@ fn response_to_monitor_never_causes_panic() {
                     tokio::time::sleep(Duration::from_millis(1)).await;
                 }
             }
-            let observations = started.iter().flat_map(|monitors| monitors.observations(&[].into()).into_values());
+            let observations = started.iter().flat_map(|monitors| monitors.observations(&[]).into_values());
             for (_, error) in observations.filter_map(|observation| observation.error) {
                 assert!(!error.starts_with("internal error"), "{error}");
             }

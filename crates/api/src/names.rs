@@ -211,7 +211,7 @@ pub mod reason {
         pub const CONFLICT: &str = "Conflict";
         /// The maximum number of injections, or of runs of a schedule, is active.
         pub const TOO_MANY_ACTIVE: &str = "TooManyActive";
-        /// The API server would reject the previous value of a field that the fault changes.
+        /// The API server would reject the previous value of a field that the fault changes, or the fault would destroy data.
         pub const IRREVERSIBLE: &str = "Irreversible";
         /// The fault would not change its target.
         pub const NO_CHANGE: &str = "NoChange";

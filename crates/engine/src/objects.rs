@@ -170,7 +170,7 @@ pub(super) fn tracked_object(
     }))
 }
 
-/// Adds an object to the tracked ones, and returns whether there was room. If the list is full, the object replaces the oldest one that a
+/// Tracks an object and returns whether that was possible. If the list is full, the object replaces the oldest object that a
 /// step has deleted.
 pub(super) fn track(object: TrackedObject, tracked: &mut Vec<TrackedObject>) -> bool {
     // Another attempt can create an object with the same name.

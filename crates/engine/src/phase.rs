@@ -134,26 +134,8 @@ pub(super) fn advance(
         }
         return;
     }
-    let has_started = phase.steps.iter().any(|step| step.state != StepState::Waiting || step.attempt > 0);
-    if let Some(when) = plan.when.as_ref().filter(|_| !has_started && !section.suspended) {
-        if monitor::delays_conditions(section.monitors, &std::iter::once(when), phase.started_at, context) {
-            return;
-        }
-        match when.evaluate(section.scope) {
-            Ok(true) => {}
-            Ok(false) => {
-                phase.steps.iter_mut().for_each(step::skip);
-                return finish(plan, phase, Outcome::Succeeded, context);
-            }
-            Err(error) => {
-                phase.failure = Some(Failure {
-                    reason: reason::INVALID_EXPRESSION.into(),
-                    message: format!("when: {}", explain(&error, section.scope)),
-                    ..Failure::default()
-                });
-                return plan.rules.classify_unclassified(phase.failure.as_mut());
-            }
-        }
+    if !is_phase_wanted(plan, phase, section, context) {
+        return;
     }
     // These steps or their phase have `continueOnFailure`. Any other late retry has already failed the phase.
     for index in find_late_retries(plan, &phase.steps) {
@@ -213,6 +195,36 @@ pub(super) fn advance(
         let outcome = if phase.failure.is_some() { Outcome::Failed } else { Outcome::Succeeded };
         finish(plan, phase, outcome, context);
     }
+}
+
+/// Returns whether the steps of a phase can run. Before the first step, `when` can delay, skip or fail the phase.
+fn is_phase_wanted(
+    plan: &PhasePlan,
+    phase: &mut PhaseStatus,
+    section: &SectionContext<'_>,
+    context: &mut Context<'_>,
+) -> bool {
+    let has_started = phase.steps.iter().any(|step| step.state != StepState::Waiting || step.attempt > 0);
+    let Some(when) = plan.when.as_ref().filter(|_| !has_started && !section.suspended) else { return true };
+    if monitor::delays_conditions(section.monitors, &std::iter::once(when), phase.started_at, context) {
+        return false;
+    }
+    match when.evaluate(section.scope) {
+        Ok(true) => return true,
+        Ok(false) => {
+            phase.steps.iter_mut().for_each(step::skip);
+            finish(plan, phase, Outcome::Succeeded, context);
+        }
+        Err(error) => {
+            phase.failure = Some(Failure {
+                reason: reason::INVALID_EXPRESSION.into(),
+                message: format!("when: {}", explain(&error, section.scope)),
+                ..Failure::default()
+            });
+            plan.rules.classify_unclassified(phase.failure.as_mut());
+        }
+    }
+    false
 }
 
 /// Returns whether the state of a background step is unknown. The step may have succeeded, or another client may have deleted its object.

@@ -280,6 +280,8 @@ fn check_changed_fields(history: &History, injections: &[Injection<'_>], violati
     for request in writes(history).filter(|request| !request.path.starts_with("/proxies")) {
         let description = format!("{} at {} ms", request.key.as_deref().unwrap_or_default(), request.at);
         match request.method.as_str() {
+            // A restored object has a new UID, and gets its field managers with a separate request.
+            "PATCH" if request.body["metadata"]["managedFields"].is_array() => {}
             "PATCH" => {
                 let uid = text(&request.response["metadata"]["uid"]);
                 let Some(before) = previous(&objects, uid, &request.response) else { continue };

@@ -477,7 +477,7 @@ mod tests {
         let journal = |after: &str| {
             let change = FieldChange { path: "/data/mode".into(), after: Some(after.into()), ..FieldChange::default() };
             let mut entry = JournalEntry {
-                revert: RevertAction::Fields { subresource: String::new(), fields: vec![change] },
+                revert: RevertAction::Fields { subresource: String::new(), managers: Vec::new(), fields: vec![change] },
                 ..JournalEntry::default()
             };
             entry.target.uid = "target".into();

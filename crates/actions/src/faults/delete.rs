@@ -5,8 +5,8 @@ use kube::{ResourceExt, api::DynamicObject};
 use serde_json::Value;
 
 use super::{
-    FaultContext, FaultKind, InjectionError, TOO_SLOW, injected, injection_failure, not_started, object_client,
-    object_ref, read_failure, restore::MAX_OWNERS,
+    FaultContext, FaultKind, InjectionError, TOO_SLOW, grants_permissions, injected, injection_failure, not_started,
+    object_client, object_ref, read_failure, restore::MAX_OWNERS,
 };
 use soak_api::{
     failureinjection::{JournalEntry, ObjectRef, RevertAction},
@@ -17,19 +17,19 @@ use soak_net::{
     clock,
     cluster::{
         access::{Permission, missing_permissions},
+        error::Class,
         kinds::uid,
-        object::ObjectClient,
+        object::{ObjectClient, WriteMode},
     },
 };
 use soak_plan::injection::EntryObservation;
 
 /// Metadata that the API server sets, so a manifest must not contain it.
-const SERVER_FIELDS: [&str; 8] = [
+const SERVER_FIELDS: [&str; 7] = [
     "uid",
     "resourceVersion",
     "creationTimestamp",
     "generation",
-    "managedFields",
     "selfLink",
     "deletionTimestamp",
     "deletionGracePeriodSeconds",
@@ -64,6 +64,13 @@ pub(super) async fn entries(
                 reason: reason::PERMISSION_DENIED.into(),
                 message: format!("service account {} cannot {missing}", ctx.injection.account()),
             });
+        }
+        if restore
+            && grants_permissions(&target)
+            && let Err(failure) = target.create(&to_manifest(object), WriteMode::DryRun).await
+            && (failure.class == Class::Forbidden || failure.class.is_transient())
+        {
+            return Err(failure.into());
         }
         let revert =
             if restore { RevertAction::Restore { manifest: to_manifest(object) } } else { RevertAction::Nothing };
@@ -176,7 +183,7 @@ fn evaluate_deletion(title: &str, object: Option<&DynamicObject>, now: DateTime<
 }
 
 impl FaultKind for DeleteFault {
-    const PERMISSIONS: &'static str = "`get`, `list` and `delete` on the kind of the targets. With `restore`, also `create`, and `get` on the owners of the targets";
+    const PERMISSIONS: &'static str = "`get`, `list` and `delete` on the kind of the targets. With `restore`, also `create`, `get` on the owners of the targets, and optionally `patch` to restore the field managers";
 
     async fn entries(
         &self,

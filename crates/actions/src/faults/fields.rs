@@ -6,12 +6,12 @@ use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
 use super::{
-    FaultContext, InjectionError, InjectionLimits, TOO_SLOW, injected, injection_failure, object_client, object_ref,
-    read_failure, revert_failure,
+    FaultContext, InjectionError, InjectionLimits, TOO_SLOW, grants_permissions, injected, injection_failure,
+    object_client, object_ref, read_failure, revert_failure,
 };
 use soak_api::{
     failureinjection::{EntryState, FieldChange, JournalEntry, RevertAction},
-    names::{RUN_FIELD_MANAGER, reason},
+    names::reason,
 };
 use soak_net::cluster::{
     error::{ApiFailure, Class},
@@ -26,6 +26,7 @@ use soak_plan::{
             FieldState, field_state, find_ended_field, guard_operations, has_changed_alternative, inject_operations,
             is_adopted, is_left_behind, is_overwritten, is_removed, patched_fields, revert_operations,
         },
+        managers,
     },
 };
 
@@ -59,9 +60,16 @@ pub(super) async fn entries(
             });
         }
         let is_json_patch = kind == PatchKind::Json;
-        let fields = run_blocking(|| patched_fields(patch, is_json_patch, &to_json(object), &to_json(&after)))
+        let (before, after) = (to_json(object), to_json(&after));
+        let fields = run_blocking(|| patched_fields(patch, is_json_patch, &before, &after))
             .map_err(|problem| InjectionError::permanent(reason::INVALID_SPEC, name_target(&problem)))?;
-        let revert = RevertAction::Fields { subresource: String::new(), fields };
+        if grants_permissions(&target) {
+            // The revert needs permission to write the current content. A request that changes nothing would skip this check.
+            let patch = json!({"metadata": {"annotations": {"soak.dev/dry-run": "true"}}});
+            target.patch(PatchKind::Merge, None, &patch, WriteMode::DryRun).await?;
+        }
+        let managers = managers::find_lost_fields(&before, &after);
+        let revert = RevertAction::Fields { subresource: String::new(), fields, managers };
         entries.push(JournalEntry { target: object_ref(&target, object), revert, ..JournalEntry::default() });
         // Here and not at the end, because the fields of all targets together can take much memory.
         InjectionLimits::check_size(&entries)?;
@@ -120,23 +128,6 @@ fn version_test(object: &Value) -> Vec<Value> {
 /// Returns whether a test of [`patch_if_unchanged`] failed. The API server reports this like an invalid patch.
 fn is_test_failure(failure: &ApiFailure) -> bool {
     matches!(failure.class, Class::Conflict | Class::Invalid)
-}
-
-/// Returns the operations that end the ownership of the patched fields. Otherwise, `kubectl apply --server-side` would report a conflict
-/// with the operator for each restored field.
-fn release_operations(object: &Value) -> Vec<Value> {
-    let managers = object["metadata"]["managedFields"].as_array().into_iter().flatten().enumerate();
-    let owned = managers.filter(|(_, entry)| entry["manager"] == RUN_FIELD_MANAGER && entry["operation"] == "Update");
-    let release = |(index, _)| {
-        let path = format!("/metadata/managedFields/{index}");
-        [
-            json!({"op": "test", "path": format!("{path}/manager"), "value": RUN_FIELD_MANAGER}),
-            json!({"op": "test", "path": format!("{path}/operation"), "value": "Update"}),
-            json!({"op": "remove", "path": path}),
-        ]
-    };
-    // Each removal changes the index of the entries behind it.
-    owned.collect::<Vec<_>>().into_iter().rev().flat_map(release).collect()
 }
 
 /// Executes `work` on a blocking thread if a field holds a list or a map, because merging those can be slow. Other reverts don't wait for a
@@ -294,6 +285,7 @@ pub(super) async fn revert(
     entry: &JournalEntry,
     subresource: &str,
     fields: &[FieldChange],
+    managers: &[Value],
 ) -> EntryObservation {
     let mut last_error = String::from("the object changes too often");
     let mut rejected_version = None;
@@ -314,7 +306,7 @@ pub(super) async fn revert(
             if ctx.has_pending_request() {
                 return EntryObservation::Retrying { message: "an earlier request may still inject the fault".into() };
             }
-            let release = release_operations(&object);
+            let release = managers::restore_operations(managers, &object);
             if !release.is_empty()
                 && let Err(failure) = patch_if_unchanged(&target, &object, "", Vec::new(), release).await
                 && is_test_failure(&failure)
@@ -429,7 +421,7 @@ mod tests {
         let [api_version, kind, namespace, name, uid] = ["v1", "ConfigMap", namespace, "x", "u"].map(str::to_owned);
         let target = ObjectRef { api_version, kind, namespace, name, uid };
         let entry = JournalEntry { target, state, ..JournalEntry::default() };
-        if reverts { revert(&ctx, &entry, "", fields).await } else { inject(&ctx, &entry, "", fields).await }
+        if reverts { revert(&ctx, &entry, "", fields, &[]).await } else { inject(&ctx, &entry, "", fields).await }
     }
 
     fn mode() -> FieldChange {

@@ -171,7 +171,10 @@ pub async fn find_targets(ctx: &FaultContext<'_>) -> TargetSearch {
     }
     let entries = each_fault!(&plan.fault, fault => fault.entries(ctx, &targets).await);
     match entries {
-        Ok(journal) => match InjectionLimits::check_size(&journal).and_then(|()| check_revertible(&journal)) {
+        Ok(journal) => match InjectionLimits::check_size(&journal)
+            .and_then(|()| check_revertible(&journal))
+            .and_then(|()| check_claims(&journal, &targets))
+        {
             Ok(()) => TargetSearch::Targets {
                 warning: gitops::warning(&journal, &targets),
                 journal,
@@ -204,6 +207,33 @@ fn find_irreversible_field<'a>(kind: &str, fields: &'a [FieldChange]) -> Option<
         !is_unchanged(field) && IRREVERSIBLE_FIELDS.iter().any(|(of, path)| *of == kind && is_below(path))
     };
     fields.iter().find(is_irreversible).map(|field| field.path.as_str())
+}
+
+/// Rejects a fault that would make Kubernetes delete the volume claims of a StatefulSet, because no revert can restore their data.
+fn check_claims(journal: &[JournalEntry], targets: &[DynamicObject]) -> Result<(), InjectionError> {
+    let scales_down = |field: &FieldChange| {
+        let [before, after] = [&field.before, &field.after].map(|it| it.as_ref().and_then(serde_json::Value::as_i64));
+        field.path == "/spec/replicas" && after < before
+            || field.path.starts_with("/spec/ordinals") && !is_unchanged(field)
+    };
+    for (JournalEntry { target, revert, .. }, object) in journal.iter().zip(targets) {
+        let (policy, fields) = match revert {
+            RevertAction::Restore { .. } => ("whenDeleted", &[][..]),
+            RevertAction::Fields { fields, .. } if fields.iter().any(scales_down) => ("whenScaled", &fields[..]),
+            _ => continue,
+        };
+        let spec = &object.data["spec"];
+        let patched = fields.iter().filter(|it| it.path.ends_with(policy)).filter_map(|it| it.after.as_ref());
+        let mut values = patched.chain([&spec["persistentVolumeClaimRetentionPolicy"][policy]]);
+        if values.any(|value| value == "Delete") && spec["volumeClaimTemplates"].is_array() {
+            let message = format!(
+                "the fault would delete the volume claims of {}; set its persistentVolumeClaimRetentionPolicy.{policy} to Retain",
+                target.title()
+            );
+            return Err(InjectionError::permanent(reason::IRREVERSIBLE, message));
+        }
+    }
+    Ok(())
 }
 
 /// Rejects changes that can't be reverted, or not safely. The journal is part of the status, which more users can read than a Secret.
@@ -265,7 +295,7 @@ pub async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
             Some(plan) => each_fault!(&plan.fault, fault => fault.inject_once(ctx, entry).await),
             None => not_started("the spec is invalid"),
         },
-        RevertAction::Fields { subresource, fields } => fields::inject(ctx, entry, subresource, fields).await,
+        RevertAction::Fields { subresource, fields, .. } => fields::inject(ctx, entry, subresource, fields).await,
         RevertAction::Restore { .. } => restore::inject(ctx, entry).await,
         RevertAction::Created(object) => resource::inject(ctx, object).await,
         RevertAction::Toxic(toxic_ref) => toxic::inject(ctx, toxic_ref).await,
@@ -303,7 +333,9 @@ fn check_timeout(deadline: Option<DateTime<Utc>>) -> Duration {
 pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
     match &entry.revert {
         RevertAction::Nothing => delete::check_deleted(ctx, entry).await,
-        RevertAction::Fields { subresource, fields } => fields::revert(ctx, entry, subresource, fields).await,
+        RevertAction::Fields { subresource, fields, managers } => {
+            fields::revert(ctx, entry, subresource, fields, managers).await
+        }
         RevertAction::Restore { manifest } => restore::revert(ctx, entry, manifest).await,
         RevertAction::Created(object) => resource::revert(ctx, object).await,
         RevertAction::Toxic(toxic_ref) => toxic::revert(ctx, entry, toxic_ref).await,
@@ -357,6 +389,11 @@ pub(crate) async fn revert_failure(
         };
     }
     EntryObservation::Retrying { message: failure.message.clone() }
+}
+
+/// Returns whether an object is a role or a binding. A client can write it only if the client has all permissions that the object grants.
+pub(crate) fn grants_permissions(target: &ObjectClient) -> bool {
+    target.kind.resource.group == "rbac.authorization.k8s.io"
 }
 
 /// Returns a client for a selected object. Items of a list have no kind, so it comes from the plan.
@@ -562,7 +599,11 @@ mod tests {
             let field = |number| {
                 soak_api::failureinjection::FieldChange::new(format!("/{number}{}", "/a".repeat(depth)), None, None)
             };
-            let revert = RevertAction::Fields { subresource: String::new(), fields: (0..500).map(field).collect() };
+            let revert = RevertAction::Fields {
+                subresource: String::new(),
+                managers: Vec::new(),
+                fields: (0..500).map(field).collect(),
+            };
             InjectionLimits::check_size(&[JournalEntry { revert, ..JournalEntry::default() }])
         };
         assert!(check(8).is_ok() && check(30).is_err());
@@ -583,5 +624,28 @@ mod tests {
     fn target_with_long_uid_is_rejected() {
         let target = ObjectRef { uid: "u".repeat(150_000), ..ObjectRef::default() };
         assert!(InjectionLimits::check_size(&[JournalEntry { target, ..JournalEntry::default() }]).is_err());
+    }
+
+    #[test]
+    fn fault_that_would_delete_volume_claims_is_rejected() {
+        let scale = |after: u32| RevertAction::Fields {
+            subresource: String::new(),
+            managers: Vec::new(),
+            fields: vec![FieldChange::new("/spec/replicas".into(), Some(3.into()), Some(after.into()))],
+        };
+        let restore = || RevertAction::Restore { manifest: serde_json::Value::Null };
+        for (policy, revert, is_accepted) in [
+            ("whenScaled", scale(1), false),
+            ("whenScaled", scale(5), true),
+            ("whenScaled", restore(), true),
+            ("whenDeleted", scale(0), true),
+            ("whenDeleted", restore(), false),
+            ("whenDeleted", RevertAction::Nothing, true),
+        ] {
+            let spec = serde_json::json!({"volumeClaimTemplates": [{}], "persistentVolumeClaimRetentionPolicy": {policy: "Delete"}});
+            let object = serde_json::from_value(serde_json::json!({"metadata": {}, "spec": spec})).unwrap();
+            let journal = [JournalEntry { revert, ..JournalEntry::default() }];
+            assert_eq!(check_claims(&journal, &[object]).is_ok(), is_accepted, "{policy}: {journal:?}");
+        }
     }
 }

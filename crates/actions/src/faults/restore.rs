@@ -1,7 +1,7 @@
 //! Deletes an object, and creates it again to revert the fault.
 
 use kube::{Resource, ResourceExt, api::DynamicObject};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{FaultContext, delete, resource::is_created_by_injection, revert_failure, reverted_if_injected};
 use soak_api::{
@@ -11,7 +11,7 @@ use soak_api::{
 use soak_net::cluster::{
     error::{ApiFailure, Class},
     kinds::uid,
-    object::{ObjectClient, WriteMode},
+    object::{ObjectClient, PatchKind, WriteMode},
 };
 use soak_plan::injection::EntryObservation;
 
@@ -51,7 +51,10 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifes
             }
         }
         // The result of an earlier attempt was lost.
-        Ok(Some(object)) if uid(&object) != entry.target.uid && is_restored(&object) => {
+        Ok(Some(object)) if uid(&object) != entry.target.uid && is_managed_by_operator(&object) => {
+            restore_managers(&target, &object, manifest).await
+        }
+        Ok(Some(object)) if uid(&object) != entry.target.uid && has_previous_manager(&object, manifest) => {
             EntryObservation::Reverted { message: RESTORED.into() }
         }
         Ok(Some(object)) if uid(&object) != entry.target.uid => {
@@ -73,10 +76,33 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifes
     }
 }
 
-/// Returns whether a revert has created the object.
-fn is_restored(object: &DynamicObject) -> bool {
+/// Returns whether a revert has created the object, but has not restored its field managers yet.
+fn is_managed_by_operator(object: &DynamicObject) -> bool {
     let mut managers = object.managed_fields().iter().map(|it| (it.manager.as_deref(), it.operation.as_deref()));
     managers.any(|manager| manager == (Some(RUN_FIELD_MANAGER), Some("Update")))
+}
+
+/// Returns whether an object shares an entry of `managedFields` with the deleted object. The timestamps must also match.
+fn has_previous_manager(object: &DynamicObject, manifest: &Value) -> bool {
+    let previous = manifest["metadata"]["managedFields"].as_array();
+    previous.is_some_and(|previous| object.managed_fields().iter().any(|entry| previous.contains(&json!(entry))))
+}
+
+/// Restores the field managers of a recreated object. Otherwise, the operator would own all fields, and a server-side apply
+/// could neither change nor remove them. A request that creates an object can't set the managers.
+async fn restore_managers(target: &ObjectClient, object: &DynamicObject, manifest: &Value) -> EntryObservation {
+    let managers = &manifest["metadata"]["managedFields"];
+    let patch = json!({"metadata": {"uid": uid(object), "managedFields": managers}});
+    if managers.is_array()
+        && let Err(failure) = target.patch(PatchKind::Merge, None, &patch, WriteMode::ShortTimeout).await
+    {
+        if failure.class.is_transient() {
+            return EntryObservation::Retrying { message: failure.message };
+        }
+        let message = format!("{RESTORED}, but without its field managers: {}", failure.message);
+        return EntryObservation::Reverted { message };
+    }
+    EntryObservation::Reverted { message: RESTORED.into() }
 }
 
 async fn create_again(
@@ -95,8 +121,12 @@ async fn create_again(
             Err(failure) => return revert_failure(ctx, &entry.target, &failure).await,
         }
     }
-    match target.create(&manifest, WriteMode::ShortTimeout).await {
-        Ok(_) => EntryObservation::Reverted { message: RESTORED.into() },
+    let mut new = manifest.clone();
+    if let Some(metadata) = new.get_mut("metadata").and_then(Value::as_object_mut) {
+        metadata.remove("managedFields");
+    }
+    match target.create(&new, WriteMode::ShortTimeout).await {
+        Ok(object) => restore_managers(target, &object, &manifest).await,
         // The next attempt checks who created the object.
         Err(failure) if failure.class == Class::AlreadyExists => {
             EntryObservation::Retrying { message: failure.message }

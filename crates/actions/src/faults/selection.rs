@@ -87,14 +87,18 @@ pub(super) async fn select_targets(
     let count = if plan.name.is_some() { TargetCount::Count(1) } else { plan.count };
     let names = soak_plan::injection::choose(ctx.seed, matching.names, count.of(candidates));
     ctx.settings.limits.check_share(names.len(), candidates)?;
-    let objects = read_objects(&api, plan, names).await?;
+    let is_restored = ctx.plan.is_some_and(|it| {
+        matches!(&it.fault, Fault::Patch(_) | Fault::Scale(_))
+            || matches!(&it.fault, Fault::Delete(delete) if delete.restore)
+    });
+    let objects = read_objects(&api, plan, names, is_restored).await?;
     let object = ObjectRef {
         kind: plan.kind.clone(),
         namespace: kind.effective_namespace(namespace).unwrap_or_default().to_owned(),
         name: plan.name.clone().unwrap_or_default(),
         ..ObjectRef::default()
     };
-    Ok(SelectedTargets { objects, candidates, not_found_message: not_found_message(plan, &object) })
+    Ok(SelectedTargets { objects, candidates, not_found_message: not_found_message(ctx, plan, &object) })
 }
 
 /// Candidates that were found so far. Only their names are stored, because there can be many objects.
@@ -124,8 +128,7 @@ impl Candidates {
         } else if plan.kind == "Pod" && plan.name.is_none() {
             // A fault on a finished or evicted pod would test nothing.
             objects.retain(|pod| !matches!(pod.data["status"]["phase"].as_str(), Some("Succeeded" | "Failed")));
-        } else if plan.name.is_none() && ctx.plan.is_some_and(|it| matches!(it.fault, Fault::Node(_))) {
-            // The fault would not change a cordoned node.
+        } else if skips_cordoned_nodes(ctx, plan) {
             objects.retain(|node| node.data["spec"]["unschedulable"] != true);
         }
         if let Some(probe_plan) = &plan.probe
@@ -140,6 +143,11 @@ impl Candidates {
     }
 }
 
+/// Returns whether the selection skips cordoned nodes. A `node` fault would not change them.
+fn skips_cordoned_nodes(ctx: &FaultContext<'_>, plan: &TargetPlan) -> bool {
+    plan.name.is_none() && plan.filter.is_none() && ctx.plan.is_some_and(|it| matches!(it.fault, Fault::Node(_)))
+}
+
 /// Adds the kind, which `ready(object)` needs and items of lists don't have. Removes the managed fields to save memory.
 fn normalize(object: &mut DynamicObject, plan: &TargetPlan) {
     object.types.get_or_insert_with(|| TypeMeta { api_version: plan.api_version.clone(), kind: plan.kind.clone() });
@@ -151,6 +159,7 @@ async fn read_objects(
     api: &Api<DynamicObject>,
     plan: &TargetPlan,
     names: Vec<String>,
+    keeps_managers: bool,
 ) -> Result<Vec<DynamicObject>, InjectionError> {
     let (mut objects, mut bytes) = (Vec::new(), 0);
     for name in names {
@@ -159,7 +168,9 @@ async fn read_objects(
             let message = format!("{} {name} was deleted while the targets were selected", plan.kind);
             return Err(InjectionError::Temporary { reason: reason::CONFLICT.into(), message });
         };
+        let managed_fields = object.metadata.managed_fields.take().filter(|_| keeps_managers);
         normalize(&mut object, plan);
+        object.metadata.managed_fields = managed_fields;
         bytes += serde_json::to_vec(&object).map_or(0, |text| limits::tree_bytes(&text));
         if bytes > 2 * limits::MAX_TREE {
             let message = format!("{} objects of this size are too large together: lower count or percent", plan.kind);
@@ -175,9 +186,13 @@ async fn read_objects(
     Ok(objects)
 }
 
-fn not_found_message(plan: &TargetPlan, object: &ObjectRef) -> String {
+fn not_found_message(ctx: &FaultContext<'_>, plan: &TargetPlan, object: &ObjectRef) -> String {
     let mut text = if plan.name.is_some() {
         format!("{} does not exist", object.title())
+    } else if skips_cordoned_nodes(ctx, plan) {
+        "no schedulable Node matches".to_owned()
+    } else if object.namespace.is_empty() {
+        format!("no {} matches", object.kind)
     } else {
         format!("no {} in namespace {} matches", object.kind, object.namespace)
     };

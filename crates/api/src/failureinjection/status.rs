@@ -131,8 +131,10 @@ pub struct FieldChange {
 }
 
 impl FieldChange {
-    /// Creates the change of a field from its values before and during the fault.
-    pub const fn new(path: String, before: Option<Value>, after: Option<Value>) -> Self {
+    /// Creates the change of a field from its values before and during the fault. Null counts as a missing field, because the API
+    /// server returns it for some empty lists, and the status can't store it.
+    pub fn new(path: String, before: Option<Value>, after: Option<Value>) -> Self {
+        let [before, after] = [before, after].map(|value| value.filter(|value| !value.is_null()));
         Self { path, before, after, similar_items: None }
     }
 }
@@ -191,10 +193,13 @@ pub enum RevertAction {
         subresource: String,
         /// Fields to restore.
         fields: Vec<FieldChange>,
+        /// Entries of `metadata.managedFields`, each with the fields that its manager loses through the fault.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        managers: Vec<Value>,
     },
     /// Create the deleted target again.
     Restore {
-        /// Manifest of the target, without the fields that the API server sets.
+        /// Manifest of the target, with its field managers, but without the other fields that the API server sets.
         manifest: Value,
     },
     /// Delete an object that the fault has created.

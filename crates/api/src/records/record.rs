@@ -302,7 +302,7 @@ pub struct CycleRecord {
 }
 
 impl CycleRecord {
-    /// Returns the step that the failure of the section names, with its phase.
+    /// Returns the phase and the step that caused the section to fail.
     pub fn cause(&self) -> Option<(&PhaseRecord, &StepRecord)> {
         let message = &self.failure.as_ref()?.message;
         let mut steps = self.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));

@@ -203,7 +203,7 @@ pub struct StepStatus {
     /// because of a quota.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocked_at: Option<DateTime<Utc>>,
-    /// Time since which the step waits for an evaluation of the monitors that its conditions read.
+    /// Time at which the step started to wait for an evaluation of the monitors that its conditions read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub due_at: Option<DateTime<Utc>>,
     /// Name of the pod of the current attempt.
@@ -225,7 +225,7 @@ pub struct StepStatus {
 }
 
 impl StepStatus {
-    /// Returns the time of the failure of a failed step. After a timeout, a pod can take its grace period to finish.
+    /// Returns the time at which the step failed. After a timeout, the step can finish later, because its pod has a grace period.
     pub fn failed_at(&self) -> Option<DateTime<Utc>> {
         self.stop_requested_at.into_iter().chain(self.finished_at).min()
     }

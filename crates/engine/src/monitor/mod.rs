@@ -475,7 +475,7 @@ pub(super) fn awaits_evaluation(plan: &Plan, finished_at: DateTime<Utc>, context
     awaits_any(plan.monitors.iter().filter(is_awaited), finished_at, context)
 }
 
-/// Returns whether conditions must wait, because a monitor that they read has not read its objects since `due_at`.
+/// Returns whether conditions must wait for a monitor of objects that has not been evaluated since `due_at`.
 pub(super) fn delays_conditions<'a>(
     monitors: &[MonitorPlan],
     conditions: &(impl Iterator<Item = &'a Condition> + Clone),

@@ -284,7 +284,7 @@ pub fn json_patch_paths(patch: &Value) -> Vec<String> {
 
 /// Returns the value of a field, or `None` if the object has no such field.
 fn value_at<'a>(path: &str, object: &'a Value) -> Option<&'a Value> {
-    resolve_path(path, object).and_then(|pointer| object.pointer(&pointer))
+    resolve_path(path, object).and_then(|pointer| object.pointer(&pointer)).filter(|value| !value.is_null())
 }
 
 /// Returns the state of a field in an object.

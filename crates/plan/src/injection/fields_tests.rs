@@ -625,3 +625,17 @@ fn annotation_that_controller_adds_again_does_not_end_fault() {
     assert_eq!(find_ended_field(&changes, &object(json!({"revision": "1", "chaos": "yes"}))), None);
     assert!(find_ended_field(&changes, &object(json!({"revision": "1"}))).is_some());
 }
+
+#[test]
+fn list_that_server_returns_as_null_is_reverted() {
+    let (full, empty) = (json!({"rules": [{"verbs": ["get"]}]}), json!({"rules": null}));
+    for (before, after, reverted) in [(&full, &empty, &full), (&empty, &full, &json!({}))] {
+        let stored = json!(differences(before, after, &all_paths()));
+        let fields: Vec<FieldChange> = serde_json::from_value(stored).unwrap();
+        let mut object = after.clone();
+        assert!(find_ended_field(&fields, &object).is_none());
+        apply(&revert_operations(&fields, &object), &mut object);
+        assert_eq!(object, *reverted);
+        assert_eq!(field_state(&fields[0], before), FieldState::Before);
+    }
+}

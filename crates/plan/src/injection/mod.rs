@@ -2,6 +2,7 @@
 
 mod claims;
 pub mod fields;
+pub mod managers;
 mod merge;
 mod observations;
 mod plan;

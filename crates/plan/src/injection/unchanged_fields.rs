@@ -100,6 +100,7 @@ mod tests {
     fn journal(before: &Value, after: &Value, patch: &Value) -> Vec<JournalEntry> {
         let revert = RevertAction::Fields {
             subresource: String::new(),
+            managers: Vec::new(),
             fields: journal_fields(before, after, &merge_patch_paths(patch)),
         };
         let target = ObjectRef { uid: "u".into(), ..ObjectRef::default() };

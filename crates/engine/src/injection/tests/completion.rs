@@ -539,7 +539,7 @@ fn late_effect_of_pod_deletion_does_not_extend_recovery() {
 fn unconfirmed_fault_counts_as_injected_if_revert_finds_it() {
     let reverted = EntryObservation::Reverted { message: String::new() };
     let modified = EntryObservation::TargetModified { message: String::new() };
-    let fields = RevertAction::Fields { subresource: String::new(), fields: Vec::new() };
+    let fields = RevertAction::Fields { subresource: String::new(), managers: Vec::new(), fields: Vec::new() };
     let restore = RevertAction::Restore { manifest: json!({}) };
     for (revert, observation, is_injected) in [
         (&fields, &reverted, true),

@@ -20,7 +20,7 @@ fn reason_and_message(status: &FailureInjectionStatus) -> (&str, &str) {
 
 pub(super) fn journal_entries(names: &[&str]) -> Vec<JournalEntry> {
     let fields = serde_json::from_value(json!([{"path": "/data/mode", "before": "good", "after": "bad"}])).unwrap();
-    let undo = RevertAction::Fields { subresource: String::new(), fields };
+    let undo = RevertAction::Fields { subresource: String::new(), managers: Vec::new(), fields };
     let target = |name: &str| ObjectRef {
         kind: "ConfigMap".into(),
         name: name.into(),

@@ -317,7 +317,7 @@ impl World {
             uid: uid.to_string(),
             ..ObjectRef::default()
         };
-        let revert = RevertAction::Fields { subresource: String::new(), fields };
+        let revert = RevertAction::Fields { subresource: String::new(), managers: Vec::new(), fields };
         TargetSearch::Targets {
             warning: None,
             journal: vec![JournalEntry { target, revert, ..JournalEntry::default() }],
