@@ -125,7 +125,7 @@ async fn patch_is_journaled_and_reverted() {
     assert!(active >= 15.0, "the fault lasted only {active} s");
     let change =
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}, "data": {"mode": "better"}});
-    let applied = maps(&namespace).patch("settings", &PatchParams::apply("kubectl"), &Patch::Apply(change)).await;
+    let applied = maps(&namespace).patch("settings", &PatchParams::apply("test"), &Patch::Apply(change)).await;
     assert!(applied.is_ok(), "the operator still owns the restored fields: {applied:?}");
     wait_for("the removal of the finalizer", || async {
         injections(&namespace).get("patch").await.ok()?.finalizers().is_empty().then_some(())

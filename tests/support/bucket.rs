@@ -118,7 +118,9 @@ impl Bucket {
     pub fn attempt_directory(&self, run: &SoakRun, attempt: u32) -> PathBuf {
         let metadata = &run.metadata;
         let parts = [&metadata.namespace, &metadata.name, &metadata.uid].map(|part| part.clone().unwrap());
-        let results = self.directory.join("data").join(BUCKET).join("results");
+        let url = run.spec.results.object_store.as_ref().map_or("", |store| &store.url);
+        let prefix = if url.ends_with("/_reproduced") { "results/_reproduced" } else { "results" };
+        let results = self.directory.join("data").join(BUCKET).join(prefix);
         parts.iter().fold(results, |path, part| path.join(part)).join(format!("a{attempt}"))
     }
 

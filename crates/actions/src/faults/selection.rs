@@ -87,11 +87,11 @@ pub(super) async fn select_targets(
     let count = if plan.name.is_some() { TargetCount::Count(1) } else { plan.count };
     let names = soak_plan::injection::choose(ctx.seed, matching.names, count.of(candidates));
     ctx.settings.limits.check_share(names.len(), candidates)?;
-    let is_restored = ctx.plan.is_some_and(|it| {
+    let keeps_managers = ctx.plan.is_some_and(|it| {
         matches!(&it.fault, Fault::Patch(_) | Fault::Scale(_))
             || matches!(&it.fault, Fault::Delete(delete) if delete.restore)
     });
-    let objects = read_objects(&api, plan, names, is_restored).await?;
+    let objects = read_objects(&api, plan, names, keeps_managers).await?;
     let object = ObjectRef {
         kind: plan.kind.clone(),
         namespace: kind.effective_namespace(namespace).unwrap_or_default().to_owned(),
@@ -154,7 +154,7 @@ fn normalize(object: &mut DynamicObject, plan: &TargetPlan) {
     object.metadata.managed_fields = None;
 }
 
-/// Reads the selected objects.
+/// Reads the selected objects. Their field managers take much memory, so `keeps_managers` is set only if the revert restores them.
 async fn read_objects(
     api: &Api<DynamicObject>,
     plan: &TargetPlan,
