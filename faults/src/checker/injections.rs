@@ -10,7 +10,7 @@ use crate::{
 };
 
 use super::{
-    SessionInfo, Violation,
+    SessionInfo, Violation, effects,
     journal::{Injection, entries, has_journal, is_deleting, is_final, phase},
     report,
 };
@@ -20,7 +20,9 @@ const TOLERANCE: TimeDelta = TimeDelta::milliseconds(500);
 
 pub(super) fn check(history: &History, session: &SessionInfo<'_>, violations: &mut Vec<Violation>) {
     let all = Injection::all(history);
-    for injection in &all {
+    let effects = effects::all(history);
+    let mut claimants = Vec::new();
+    for (index, injection) in all.iter().enumerate() {
         for pair in injection.0.windows(2) {
             if !history.gaps {
                 check_transition(pair[0], pair[1], violations);
@@ -30,7 +32,11 @@ pub(super) fn check(history: &History, session: &SessionInfo<'_>, violations: &m
         if !session.loses_events {
             check_start_time(injection, violations);
         }
-        check_end(injection, session, violations);
+        let has_effect = effects.iter().any(|effect| effect.owner.is_some_and(|(owner, _)| owner == index));
+        if has_effect || !has_lost_conflict(injection) {
+            check_end(injection, session, violations);
+            claimants.push(injection);
+        }
     }
     for expected in session.injections {
         if !all.iter().any(|injection| injection.name() == expected.name) {
@@ -38,7 +44,7 @@ pub(super) fn check(history: &History, session: &SessionInfo<'_>, violations: &m
         }
     }
     if !history.gaps {
-        check_overlaps(&all, violations);
+        check_overlaps(&claimants, violations);
     }
 }
 
@@ -81,6 +87,14 @@ fn check_start_time(injection: &Injection<'_>, violations: &mut Vec<Violation>) 
     }
 }
 
+/// Returns whether an injection has failed because another one had its field. If the operator finds the conflict only after a crash or a
+/// lost response, it can't rule out that it has injected the fault. It then fails the injection instead of letting it wait.
+fn has_lost_conflict(injection: &Injection<'_>) -> bool {
+    injection.0.last().is_some_and(|last| {
+        phase(last) == "Failed" && last.object["status"]["reason"] == "Conflict" && injection_has_finished(last)
+    }) && injection.last_journaled().is_some()
+}
+
 fn check_end(injection: &Injection<'_>, session: &SessionInfo<'_>, violations: &mut Vec<Violation>) {
     let Some(last) = injection.0.last() else { return };
     let (name, status) = (injection.name(), &last.object["status"]);
@@ -112,7 +126,7 @@ struct ClaimedPart<'a> {
 }
 
 /// Checks S8: two injections never change the same part of a target at the same time.
-fn check_overlaps(all: &[Injection<'_>], violations: &mut Vec<Violation>) {
+fn check_overlaps(all: &[&Injection<'_>], violations: &mut Vec<Violation>) {
     let mut claims: Vec<ClaimedPart<'_>> = Vec::new();
     for injection in all {
         // The operator discarded earlier journals before it changed a target.
