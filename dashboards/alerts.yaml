@@ -14,6 +14,12 @@ groups:
         annotations:
           summary: "{{ $value }} critical alerts of run {{ $labels.namespace }}/{{ $labels.run }} are firing."
           action: "kubectl -n {{ $labels.namespace }} get soakrun {{ $labels.run }} -o jsonpath='{.status.alerts.items}'"
+      - alert: SoakRevertFails
+        expr: sum(soak_injections_revert_failed) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The operator fails to revert the faults of {{ $value }} injections."
+          action: "Run `kubectl get failureinjections --all-namespaces`. Describe each injection with the phase Reverting or the reason LeftBehind."
       - alert: SoakScheduleFails
         expr: soak_schedule_consecutive_failures >= 3
         labels: {severity: warning}

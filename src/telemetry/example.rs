@@ -34,7 +34,7 @@ impl Metrics {
         metrics.record_reconcile_error(ErrorClass::Conflict);
         metrics.record_status_write(StatusWrite::Ok);
         metrics.record_watch_restart("pods");
-        metrics.set_active_injections(2);
+        metrics.set_injections(2, 1);
         metrics.record_injection("Recovered");
         metrics
     }

@@ -120,6 +120,7 @@ pub struct Metrics {
     status_writes: IntCounterVec,
     watch_restarts: IntCounterVec,
     injections_active: IntGauge,
+    injections_revert_failed: IntGauge,
     injections: IntCounterVec,
     dropped: IntCounter,
 }
@@ -181,6 +182,13 @@ impl Metrics {
             injections_active: register(
                 &registry,
                 IntGauge::new("soak_injections_active", "Number of active injections."),
+            ),
+            injections_revert_failed: register(
+                &registry,
+                IntGauge::new(
+                    "soak_injections_revert_failed",
+                    "Number of injections whose fault the operator fails to revert.",
+                ),
             ),
             injections: counters("soak_injections_total", "Total number of finished injections by phase.", "phase"),
             dropped: register(
@@ -311,9 +319,10 @@ impl Metrics {
         self.status_writes.with_label_values(&[result.as_str()]).inc();
     }
 
-    /// Sets the number of active injections.
-    pub fn set_active_injections(&self, count: usize) {
-        self.injections_active.set(i64::try_from(count).unwrap_or(i64::MAX));
+    /// Sets the number of active injections, and of injections whose revert fails.
+    pub fn set_injections(&self, active: usize, revert_failed: usize) {
+        self.injections_active.set(i64::try_from(active).unwrap_or(i64::MAX));
+        self.injections_revert_failed.set(i64::try_from(revert_failed).unwrap_or(i64::MAX));
     }
 
     /// Counts a finished injection by its final phase.

@@ -36,7 +36,11 @@ use super::{
 use cache::InjectionCache;
 use effects::PerformResult;
 use soak_actions::faults::{self, InjectionIdentity};
-use soak_api::{FailureInjection, FailureInjectionStatus, limits::MAX_TREE};
+use soak_api::{
+    ConditionStatus, FailureInjection, FailureInjectionStatus, condition,
+    limits::MAX_TREE,
+    names::{condition_type, reason},
+};
 use soak_engine::injection::{self, InjectionDecision};
 use soak_net::{
     clock,
@@ -63,6 +67,8 @@ const MAX_REFUSAL_BACKOFF: Duration = Duration::from_mins(1);
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Interval of reconciles of an active injection without an event. Lost watch events delay it only for this time.
 const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
+/// Interval at which the injections are counted for the metrics.
+const GAUGE_INTERVAL: Duration = Duration::from_secs(1);
 
 type CachedInjection = Cached<FailureInjection>;
 
@@ -136,9 +142,30 @@ pub(super) async fn run(
         let active: Vec<_> = injections.state().iter().map(|it| ObjectRef::from_obj(&**it)).collect();
         futures::stream::iter(active)
     });
-    let context =
-        InjectionContext::new(ctx, settings.faults, store.clone(), runs, watch::api(client, namespace), kill_switch);
-    reconcile::run(Arc::new(context), store, watched, futures::stream::select(wakes, all_injections), shutdown).await;
+    let api = watch::api(client, namespace);
+    let context = Arc::new(InjectionContext::new(ctx, settings.faults, store.clone(), runs, api, kill_switch));
+    let wakes = futures::stream::select(wakes, all_injections);
+    tokio::select! {
+        () = reconcile::run(context.clone(), store, watched, wakes, shutdown) => {}
+        () = update_gauges(&context) => {}
+    }
+}
+
+/// Counts the injections at intervals, so that the metrics are also correct after a restart or a deletion. Never returns.
+async fn update_gauges(ctx: &InjectionContext) {
+    loop {
+        let all = ctx.store.state();
+        let statuses = all.iter().filter_map(|it| it.without_spec().status.as_ref());
+        let active = statuses.clone().filter(|status| status.phase.is_active()).count();
+        ctx.controller.metrics.set_injections(active, statuses.filter(|it| has_failed_revert(it)).count());
+        drop(all);
+        tokio::time::sleep(GAUGE_INTERVAL).await;
+    }
+}
+
+fn has_failed_revert(status: &FailureInjectionStatus) -> bool {
+    let stalled = condition::find(&status.conditions, condition_type::STALLED);
+    status.reason == reason::LEFT_BEHIND || stalled.is_some_and(|it| it.status == ConditionStatus::True)
 }
 
 impl Reconciler for InjectionContext {
@@ -301,19 +328,11 @@ impl InjectionReconciler<'_> {
             let status = self.injection.status.as_ref();
             let (reason, detail) = status.map_or(("", ""), |it| (it.reason.as_str(), it.message.as_str()));
             info!(from = phase.0.as_str(), to = phase.1.as_str(), reason, detail, "phase changed");
-            let others = self.ctx.store.state().iter().filter(|it| self.is_another_active(it)).count();
-            self.ctx.controller.metrics.set_active_injections(others + usize::from(phase.1.is_active()));
             if phase.1.is_final() {
                 self.ctx.controller.metrics.record_injection(phase.1.as_str());
             }
         }
         Ok(())
-    }
-
-    fn is_another_active(&self, cached: &CachedInjection) -> bool {
-        let cached = cached.without_spec();
-        let active = cached.status.as_ref().is_some_and(|status| status.phase.is_active());
-        active && cached.metadata.uid != self.injection.metadata.uid
     }
 
     fn identity(&self) -> InjectionIdentity {
