@@ -42,6 +42,12 @@ async fn plugin_reads_records_from_store() {
         "{error}"
     );
     assert!(!operator.read_log().contains(SECRET));
+
+    // An outage of the store doesn't hide the verdict.
+    bucket.kill();
+    std::fs::remove_dir_all(&directory).unwrap();
+    plugin(&namespace, &["wait", "plain", "--report", directory.to_str().unwrap()]);
+    assert!(directory.join("junit.xml").is_file());
     namespace.delete().await;
 }
 

@@ -237,7 +237,8 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
         }
         ClusterCommand::Report { run, baseline, attempt, output, exit_code } => {
             let baseline = self::read_baseline(cluster, &run, baseline).await?;
-            let has_succeeded = write_report(cluster, &run, attempt, baseline.as_ref(), &output).await?;
+            let records = read_report_records(cluster, &run, attempt).await?;
+            let has_succeeded = write_report(&records, baseline.as_ref(), &output)?;
             Ok(if exit_code && !has_succeeded { ExitCode::FAILURE } else { ExitCode::SUCCESS })
         }
         ClusterCommand::Cycles { run, attempt, output } => {
@@ -374,15 +375,21 @@ async fn wait_for_verdict(
     timeout: Option<Duration>,
     report: Option<PathBuf>,
 ) -> Result<ExitCode, CliError> {
-    let status = wait::wait(cluster, run, timeout.map(Duration::as_std)).await;
+    let finished = wait::wait(cluster, run, timeout.map(Duration::as_std)).await;
     if let Some(directory) = report {
-        // After a timeout, the report describes the cycles until now.
-        let written = write_report(cluster, run, None, None, &directory).await;
-        if status.is_ok() {
-            written?;
+        match (read_report_records(cluster, run, None).await, &finished) {
+            (Ok(records), Ok(_)) => _ = write_report(&records, None, &directory)?,
+            // After a timeout, the report describes the cycles until now.
+            (Ok(records), Err(_)) => _ = write_report(&records, None, &directory),
+            // An outage of the store must not hide the verdict.
+            (Err(error), Ok(run)) => {
+                warn(format_args!("warning: the report contains no cycles: failed to read the records: {error}"));
+                write_report(&records_from_status(cluster, run), None, &directory)?;
+            }
+            (Err(_), Err(_)) => {}
         }
     }
-    Ok(ExitCode::from(verdict_code(&status?)))
+    Ok(ExitCode::from(verdict_code(&finished?.status.unwrap_or_default())))
 }
 
 /// Returns the exit code for a finished run.
@@ -395,16 +402,9 @@ fn verdict_code(status: &SoakRunStatus) -> u8 {
 }
 
 /// Writes the files of a report, and prints their paths. Returns whether the run has succeeded.
-async fn write_report(
-    cluster: &Cluster,
-    run: &str,
-    attempt: Option<u32>,
-    baseline: Option<&RunRecords>,
-    output: &Path,
-) -> Result<bool, CliError> {
-    let records = read_report_records(cluster, run, attempt).await?;
-    let report = report::create_report(&records, baseline);
-    let files = report::render_files(&report, &records, baseline)?;
+fn write_report(records: &RunRecords, baseline: Option<&RunRecords>, output: &Path) -> Result<bool, CliError> {
+    let report = report::create_report(records, baseline);
+    let files = report::render_files(&report, records, baseline)?;
     let failed = |path: PathBuf| move |source| CliError::Write { path, source };
     fs::create_dir_all(output).map_err(failed(output.to_owned()))?;
     for (name, content) in files {
@@ -533,9 +533,14 @@ async fn read_report_records(cluster: &Cluster, name: &str, attempt: Option<u32>
     if !status.phase.is_final() || attempt.is_some_and(|attempt| attempt != status.attempt) {
         return Err(error);
     }
-    let mut records = RunRecords { run: cluster.run_ref(&run), ..RunRecords::default() };
-    records.summary = Some(report::partial_summary(&records, &status));
-    Ok(records)
+    Ok(records_from_status(cluster, &run))
+}
+
+/// Returns records that have only a summary, which is derived from the status of the run.
+fn records_from_status(cluster: &Cluster, run: &SoakRun) -> RunRecords {
+    let mut records = RunRecords { run: cluster.run_ref(run), ..RunRecords::default() };
+    records.summary = run.status.as_ref().map(|status| report::partial_summary(&records, status));
+    records
 }
 
 #[cfg(test)]

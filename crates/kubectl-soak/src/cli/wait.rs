@@ -15,8 +15,8 @@ use soak_api::{
 /// Time after which the caller is called again although the run has not changed, because remaining times have.
 pub const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Waits until a run has finished, and prints a line for each change of its progress. Returns the final status.
-pub async fn wait(cluster: &Cluster, name: &str, timeout: Option<Duration>) -> Result<SoakRunStatus, CliError> {
+/// Waits until a run has finished, and prints a line for each change of its progress. Returns the finished run.
+pub async fn wait(cluster: &Cluster, name: &str, timeout: Option<Duration>) -> Result<SoakRun, CliError> {
     let mut printed = String::new();
     let finished = follow(cluster, name, async |run| {
         let line = progress(&run.status.clone().unwrap_or_default());
@@ -34,12 +34,12 @@ pub async fn wait(cluster: &Cluster, name: &str, timeout: Option<Duration>) -> R
     }
 }
 
-/// Calls a function with the run when it changes, and at least once a second, until the run has finished. Returns the final status.
+/// Calls a function with the run when it changes, and at least once a second, until the run has finished. Returns the finished run.
 pub async fn follow(
     cluster: &Cluster,
     name: &str,
     mut show: impl AsyncFnMut(&SoakRun) -> Result<(), CliError>,
-) -> Result<SoakRunStatus, CliError> {
+) -> Result<SoakRun, CliError> {
     // The watch below retries all errors, also those of a wrong name or missing permissions.
     let mut run = cluster.get_run(name).await?;
     let mut runs = pin!(watcher::watch_object(cluster.runs(), name).default_backoff());
@@ -59,8 +59,8 @@ pub async fn follow(
             continue;
         }
         show(&run).await?;
-        if let Some(status) = finished {
-            return Ok(status.clone());
+        if finished.is_some() {
+            return Ok(run);
         }
     }
 }
@@ -126,7 +126,7 @@ mod tests {
     async fn wait_ignores_result_of_previous_run_attempt() {
         let status = |phase: &str, token: &str| json!({"phase": phase, "rerunToken": token, "progress": "1/1"});
         let cluster = cluster(&[status("Succeeded", "1"), status("Running", "2"), status("Failed", "2")]);
-        let status = wait(&cluster, "nightly", Some(Duration::from_secs(20))).await.unwrap();
+        let status = wait(&cluster, "nightly", Some(Duration::from_secs(20))).await.unwrap().status.unwrap();
         assert_eq!(progress(&status), "Failed, 1/1 cycles, 0 failed: : ");
     }
 

@@ -58,6 +58,13 @@ fn render_case(class: &str, case: &TestCase<'_>) -> JunitCase {
             rerun.set_timestamp(attempt.started_at.fixed_offset());
             rerun
         }));
+    } else if let Some(attempt) = case.step.into_iter().flat_map(failed_attempts).last()
+        && case.message.is_empty()
+    {
+        // A skipped test case can't have reruns.
+        status
+            .set_type(attempt.reason.as_str())
+            .set_message(format!("skipped after a failed attempt: {}", attempt.message));
     }
     let mut rendered = JunitCase::new(case.title(), status);
     rendered.set_classname(class);

@@ -233,6 +233,17 @@ fn shares_are_omitted_if_records_are_missing() {
 }
 
 #[test]
+fn skipped_test_case_names_earlier_failure() {
+    let mut records = run("tonight", SampleOptions { cycles: 1, ..SampleOptions::default() });
+    let step = &mut records.cycles[0].phases[0].steps[0];
+    let at = step.started_at;
+    let attempt = serde_json::json!({"attempt": 1, "startedAt": at, "finishedAt": at, "reason": "Timeout", "message": "too slow"});
+    (step.state, step.previous_attempts) = (StepState::Skipped, vec![serde_json::from_value(attempt).unwrap()]);
+    let files = render_files(&create_report(&records, None), &records, None).unwrap();
+    assert!(file(&files, "junit.xml").contains("skipped after a failed attempt: too slow"));
+}
+
+#[test]
 fn step_that_only_its_phase_repeated_is_not_flaky() {
     let mut records = run("tonight", SampleOptions { cycles: 1, ..SampleOptions::default() });
     records.cycles[0].phases[0].steps[0].attempts = 2;
