@@ -122,8 +122,13 @@ async fn job_step_follows_conditions_of_job() {
     let mut queued = job("true", json!({"suspend": true}));
     queued["timeout"] = json!("2s");
     namespace.create_run("queued", run(queued)).await;
+    let mut load = job("sleep 2; exit 4", json!({}));
+    load["job"]["spec"].as_object_mut().unwrap().remove("backoffLimit");
+    (load["name"], load["background"]) = (json!("job"), json!(true));
+    let steps = json!([load, {"name": "rest", "sleep": {"duration": "5m"}}]);
+    namespace.create_run("load", json!({"phases": [phase("work", steps)]})).await;
     let _ = finished_steps(&namespace, "two", RunPhase::Succeeded).await;
-    for (name, reason) in [("bad", "BackoffLimitExceeded"), ("queued", "Timeout")] {
+    for (name, reason) in [("bad", "BackoffLimitExceeded"), ("load", "BackoffLimitExceeded"), ("queued", "Timeout")] {
         let step = finished_steps(&namespace, name, RunPhase::Failed).await;
         assert_eq!(step("job")["reason"], reason, "{:#}", step("job"));
     }

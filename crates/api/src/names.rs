@@ -157,7 +157,7 @@ pub mod reason {
         pub const WAITING_FOR_PODS: &str = "WaitingForPods";
         /// The result of a step that must not be repeated is lost.
         pub const RESULT_UNKNOWN: &str = "ResultUnknown";
-        /// No step of a cycle ran, because `when` was false or the list of a `forEach` was empty. The cycle is inconclusive.
+        /// No step of a cycle ran, because `when` was false or the list of a `forEach` was empty. Background steps don't count. The cycle is inconclusive.
         pub const ALL_STEPS_SKIPPED: &str = "AllStepsSkipped";
         /// A step was stopped before it finished.
         pub const STOPPED: &str = "Stopped";

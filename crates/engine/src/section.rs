@@ -270,14 +270,18 @@ fn finish(section: &mut SectionStatus, plan: &Plan, status: &SoakRunStatus, cont
     section.failure = failure;
 }
 
-/// Returns why a cycle is inconclusive if none of its steps ran. Two kinds of steps don't count, because they test nothing: steps in
-/// `finally` phases, and `list` steps that supply a `forEach`.
+/// Returns why a cycle is inconclusive if none of its steps ran. Three kinds of steps don't count, because they test nothing: steps in
+/// `finally` phases, `list` steps that supply a `forEach`, and background steps that end at once because the other steps are skipped.
 fn check_executed(plans: &[PhasePlan], section: &SectionStatus) -> Option<Failure> {
-    let is_test = |phase: &&PhaseStatus| plans.iter().any(|plan| plan.name == phase.name && !plan.finally);
-    let mut steps = section.phases.iter().filter(is_test).flat_map(|phase| &phase.steps);
-    let is_skipped =
-        steps.all(|step| step.state == StepState::Skipped || plans.iter().any(|plan| plan.iterates_over(&step.name)));
-    (section.section == SectionKind::Cycle && is_skipped).then(|| Failure {
+    let has_tested = |phase: &PhaseStatus| {
+        let Some(plan) = plans.iter().find(|plan| plan.name == phase.name && !plan.finally) else { return false };
+        let has_skipped = phase.steps.iter().any(|step| step.state == StepState::Skipped);
+        let mut executed = plan.steps.iter().zip(&phase.steps).filter(|(_, step)| step.state != StepState::Skipped);
+        executed.any(|(planned, step)| {
+            !(planned.background && has_skipped || plans.iter().any(|plan| plan.iterates_over(&step.name)))
+        })
+    };
+    (section.section == SectionKind::Cycle && !section.phases.iter().any(has_tested)).then(|| Failure {
         reason: reason::ALL_STEPS_SKIPPED.into(),
         message: "no step ran, so the cycle did not test the system".into(),
         ..Failure::default()

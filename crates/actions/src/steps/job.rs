@@ -53,6 +53,10 @@ fn build(mut job: Value, ctx: &StepContext<'_>) -> Value {
     }
     let spec = as_object(&mut job["spec"]);
     spec.entry("activeDeadlineSeconds").or_insert(json!(round_up_seconds(ctx.step.timeout).max(1)));
+    // By default, Kubernetes retries for about 10 minutes. In a shorter phase, the step would succeed although its pods keep crashing.
+    if ctx.step.background && !spec.contains_key("backoffLimitPerIndex") {
+        spec.entry("backoffLimit").or_insert(json!(0));
+    }
     let template = as_object(spec.entry("template").or_insert(Value::Null));
     let labels =
         as_object(as_object(template.entry("metadata").or_insert(Value::Null)).entry("labels").or_insert(Value::Null));

@@ -295,6 +295,15 @@ fn cycle_whose_steps_were_all_skipped_is_inconclusive() {
 }
 
 #[test]
+fn background_step_next_to_skipped_steps_tests_nothing() {
+    let steps = [pod_with("load", &json!({"background": true})), pod_with("say", &json!({"when": "false"}))];
+    let spec = json!({"cycles": 1, "phases": [{"name": "work", "steps": steps}]});
+    let mut world = World::new(spec).behavior("load", &[Behavior::Runs]);
+    assert_eq!(world.run_for(HOUR).phase, RunPhase::Inconclusive);
+    world.check_failure("AllStepsSkipped: no step ran");
+}
+
+#[test]
 fn run_fails_at_its_active_deadline() {
     for (policy, minutes) in [("Include", 0), ("Exclude", 10)] {
         let mut spec = spec_with_pod("say", json!({"timeout": "10h"}));

@@ -301,8 +301,11 @@ pub(super) fn parse_step(
         continue_on_failure: body.continue_on_failure,
         assertions,
         timing: None,
+        timeout: body.timeout.unwrap_or_else(|| match &action {
+            Action::Sleep(sleep) => sleep.duration.max(DEFAULT_TIMEOUT),
+            _ => DEFAULT_TIMEOUT,
+        }),
         action,
-        timeout: body.timeout.unwrap_or(DEFAULT_TIMEOUT),
         pending_timeout: body.pending_timeout.unwrap_or(DEFAULT_PENDING_TIMEOUT),
         retry: body.retry.as_deref().map(|retry| parse_retry(retry, &format!("{field}.retry"), names)).transpose()?,
         success_condition: success,
