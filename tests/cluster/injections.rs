@@ -401,6 +401,32 @@ async fn server_side_apply_can_remove_fields_after_revert() {
 }
 
 #[tokio::test]
+async fn revert_replaces_broken_pod_of_stateful_set() {
+    let namespace = create_namespace().await;
+    let rule =
+        json!({"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": ["get", "list", "watch", "patch"]});
+    namespace.allow("sets", json!([rule])).await;
+    let _operator = start_operator(&namespace);
+    let (labels, containers) = (json!({"app": "db"}), json!([{"name": "db", "image": "localhost/pause:1"}]));
+    let template = json!({"metadata": {"labels": labels}, "spec": {"containers": containers}});
+    let spec = json!({"selector": {"matchLabels": labels}, "template": template});
+    namespace
+        .apply(json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "db"}, "spec": spec}))
+        .await;
+    let pods = Api::<Pod>::namespaced(namespace.client.clone(), &namespace.name);
+    let has_phase = async |phase: &str| (pods.get("db-0").await.ok()?.status?.phase? == phase).then_some(());
+    wait_for("the first pod", || has_phase("Running")).await;
+    let target = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db"});
+    let patch = json!({"patch": {"spec": {"template": {"spec": {"nodeSelector": {"zone": "none"}}}}}});
+    inject(&namespace, "zone", json!({"target": target, "patch": patch, "duration": "10m"})).await;
+    wait_for("a pod that can't be scheduled", || async { pods.get("db-0").await.ok()?.spec?.node_selector }).await;
+    injections(&namespace).delete("zone", &DeleteParams::default()).await.unwrap();
+    wait_for("the replacement of the pod", || has_phase("Running")).await;
+    wait_until_deleted(&namespace, "zone").await;
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn fault_waits_if_role_could_not_be_restored() {
     let namespace = create_namespace().await;
     let _operator = start_operator(&namespace);

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{
     FaultContext, FaultKind, InjectionError, TOO_SLOW, grants_permissions, injected, injection_failure, not_started,
-    object_client, object_ref, read_failure, restore::MAX_OWNERS,
+    object_client, object_ref, read_failure, require_permissions, restore::MAX_OWNERS,
 };
 use soak_api::{
     failureinjection::{JournalEntry, ObjectRef, RevertAction},
@@ -16,7 +16,7 @@ use soak_api::{
 use soak_net::{
     clock,
     cluster::{
-        access::{Permission, missing_permissions},
+        access::Permission,
         error::Class,
         kinds::uid,
         object::{ObjectClient, WriteMode},
@@ -59,12 +59,7 @@ pub(super) async fn entries(
             let owner = ObjectRef { api_version, kind, namespace: target.namespace.clone(), name, uid: String::new() };
             permissions.extend(ctx.resolve(&owner).await.ok().map(|owner| permission(&owner, "get")));
         }
-        if let Some(missing) = missing_permissions(&target.client, &permissions).await?.first() {
-            return Err(InjectionError::Temporary {
-                reason: reason::PERMISSION_DENIED.into(),
-                message: format!("service account {} cannot {missing}", ctx.injection.account()),
-            });
-        }
+        require_permissions(ctx, &target.client, &permissions, "").await?;
         if restore
             && grants_permissions(&target)
             && let Err(failure) = target.create(&to_manifest(object), WriteMode::DryRun).await

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{
     FaultContext, InjectionError, InjectionLimits, TOO_SLOW, grants_permissions, injected, injection_failure,
-    object_client, object_ref, read_failure, revert_failure,
+    object_client, object_ref, read_failure, revert_failure, stateful_set,
 };
 use soak_api::{
     failureinjection::{EntryState, FieldChange, JournalEntry, RevertAction},
@@ -24,7 +24,7 @@ use soak_plan::{
         EntryObservation,
         fields::{
             FieldState, field_state, find_ended_field, guard_operations, has_changed_alternative, inject_operations,
-            is_adopted, is_left_behind, is_overwritten, is_removed, patched_fields, revert_operations,
+            is_adopted, is_left_behind, is_overwritten, is_removed, is_unchanged, patched_fields, revert_operations,
         },
         managers,
     },
@@ -67,6 +67,9 @@ pub(super) async fn entries(
             // The revert needs permission to write the current content. A request that changes nothing would skip this check.
             let patch = json!({"metadata": {"annotations": {"soak.dev/dry-run": "true"}}});
             target.patch(PatchKind::Merge, None, &patch, WriteMode::DryRun).await?;
+        }
+        if stateful_set::starts_rollout(&fields, &before) {
+            stateful_set::check_permissions(ctx, &target).await?;
         }
         let managers = managers::find_lost_fields(&before, &after);
         let revert = RevertAction::Fields { subresource: String::new(), fields, managers };
@@ -258,7 +261,8 @@ fn classify_revert(
     }
     let was_injected = entry.state == EntryState::Injected;
     if was_injected && let Some(field) = fields.iter().find(|field| is_removed(field, unreverted)) {
-        let message = format!("another client removed {} of {}", field.path, entry.target.title());
+        // Another client or an earlier attempt can have removed the field.
+        let message = format!("{} of {} was already removed", field.path, entry.target.title());
         return EntryObservation::Ended { by_client: true, message };
     }
     match run_merge(fields, || fields.iter().find(|field| is_overwritten(field, object))) {
@@ -270,7 +274,8 @@ fn classify_revert(
             message: "the fault was never injected".into(),
         },
         None if was_injected && !has_patched => {
-            let message = match fields.iter().find(|field| field_state(field, object) == FieldState::Other) {
+            let mut changed = fields.iter().filter(|field| !is_unchanged(field));
+            let message = match changed.find(|field| field_state(field, object) == FieldState::Other) {
                 Some(field) => format!("{} was changed by another client and keeps its value", field.path),
                 None => "the previous values were already restored".into(),
             };
@@ -313,6 +318,11 @@ pub(super) async fn revert(
                 && attempt + 1 < MAX_ATTEMPTS
             {
                 continue;
+            }
+            if stateful_set::starts_rollout(fields, &object)
+                && let Err(failure) = stateful_set::delete_stuck_pods(ctx, entry, &target).await
+            {
+                return revert_failure(ctx, &entry.target, &failure).await;
             }
             return classify_revert(entry, fields, unreverted.as_ref().unwrap_or(&object), &object, has_patched);
         }
@@ -499,7 +509,7 @@ mod tests {
         let modified = |message: &str| EntryObservation::TargetModified { message: message.into() };
         let ended = EntryObservation::Ended {
             by_client: true,
-            message: "another client removed /data/mode of ConfigMap n/x".into(),
+            message: "/data/mode of ConfigMap n/x was already removed".into(),
         };
         let never = EntryObservation::NotInjected {
             reason: reason::NOT_INJECTED.into(),

@@ -12,7 +12,7 @@ use serde_json::json;
 use super::{
     FaultContext, InjectionError, InjectionLimits, TOO_SLOW,
     helper_pod::{self, HelperExit, HelperPodSpec, HelperPodState, evaluate_pod},
-    injection_failure, object_client, object_ref, resource, reverted_if_injected,
+    injection_failure, object_client, object_ref, require_permissions, resource, reverted_if_injected,
 };
 use soak_api::{
     failureinjection::{EntryState, HelperTask, JournalEntry, ObjectRef, RevertAction},
@@ -21,7 +21,7 @@ use soak_api::{
 use soak_net::{
     clock,
     cluster::{
-        access::{Permission, missing_permissions},
+        access::Permission,
         client::Account,
         error::{ApiFailure, Class},
         kinds::{group_version_kind, uid},
@@ -160,13 +160,7 @@ fn to_pod(object: &DynamicObject) -> Result<Pod, String> {
 async fn check_exec_permission(ctx: &FaultContext<'_>, target: &ObjectClient) -> Result<(), InjectionError> {
     let permission =
         Permission::new("create", "", "pods", Some(&target.namespace)).with_subresource("exec").with_name(&target.name);
-    match missing_permissions(&target.client, &[permission]).await?.first() {
-        None => Ok(()),
-        Some(missing) => Err(InjectionError::Temporary {
-            reason: reason::PERMISSION_DENIED.into(),
-            message: format!("service account {} cannot {missing}, which this fault requires", ctx.injection.account()),
-        }),
-    }
+    require_permissions(ctx, &target.client, &[permission], ", which this fault requires").await
 }
 
 /// Returns the ID of the first running container for which `matches` returns true for its name and ID.

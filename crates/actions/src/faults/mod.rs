@@ -10,6 +10,7 @@ mod fields;
 mod gitops;
 mod helper;
 mod helper_pod;
+mod irreversible;
 mod network;
 mod network_policy;
 mod node;
@@ -22,6 +23,7 @@ mod resource;
 mod restore;
 mod scale;
 mod selection;
+mod stateful_set;
 mod stress;
 mod toxic;
 mod toxiproxy;
@@ -30,24 +32,25 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use kube::{Resource, api::DynamicObject, core::Selector};
+use kube::{Client, Resource, api::DynamicObject, core::Selector};
 
 use context::TOO_SLOW;
 use soak_api::{
     each_fault,
-    failureinjection::{EntryState, FieldChange, JournalEntry, ObjectRef, RevertAction},
+    failureinjection::{EntryState, JournalEntry, ObjectRef, RevertAction},
     names::reason,
     selector,
 };
 use soak_net::{
     clock,
     cluster::{
+        access::{Permission, missing_permissions},
         error::{ApiFailure, Class},
         kinds::uid,
         object::ObjectClient,
     },
 };
-use soak_plan::injection::{EntryObservation, TargetSearch, fields::is_unchanged};
+use soak_plan::injection::{EntryObservation, TargetSearch};
 
 pub use context::{FaultContext, FaultSettings, InjectionIdentity, InjectionLimits, MAX_DECISION_AGE};
 pub use helper::HelperSettings;
@@ -171,121 +174,18 @@ pub async fn find_targets(ctx: &FaultContext<'_>) -> TargetSearch {
     }
     let entries = each_fault!(&plan.fault, fault => fault.entries(ctx, &targets).await);
     match entries {
-        Ok(journal) => match InjectionLimits::check_size(&journal)
-            .and_then(|()| check_revertible(&journal))
-            .and_then(|()| check_claims(&journal, &targets))
-        {
-            Ok(()) => TargetSearch::Targets {
-                warning: gitops::warning(&journal, &targets),
-                journal,
-                matched_targets: candidates,
-            },
-            Err(error) => error.into(),
-        },
+        Ok(journal) => {
+            match InjectionLimits::check_size(&journal).and_then(|()| irreversible::check(&journal, &targets)) {
+                Ok(()) => TargetSearch::Targets {
+                    warning: gitops::warning(&journal, &targets),
+                    journal,
+                    matched_targets: candidates,
+                },
+                Err(error) => error.into(),
+            }
+        }
         Err(error) => error.into(),
     }
-}
-
-/// Fields of pods and volume claims that the API server lets clients change only in one direction.
-const IRREVERSIBLE_FIELDS: [(&str, &str); 9] = [
-    ("Pod", "/spec/activeDeadlineSeconds"),
-    ("Pod", "/spec/terminationGracePeriodSeconds"),
-    ("Pod", "/spec/tolerations"),
-    ("Pod", "/spec/schedulingGates"),
-    ("Pod", "/spec/nodeSelector"),
-    ("Pod", "/spec/affinity"),
-    ("PersistentVolumeClaim", "/spec/resources/requests"),
-    ("PersistentVolumeClaim", "/spec/storageClassName"),
-    ("PersistentVolumeClaim", "/spec/volumeName"),
-];
-
-/// Returns the path of a field that a fault changes, although the API server would reject its previous value.
-fn find_irreversible_field<'a>(kind: &str, fields: &'a [FieldChange]) -> Option<&'a str> {
-    let is_irreversible = |field: &&FieldChange| {
-        let is_below =
-            |path: &str| field.path.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-        !is_unchanged(field) && IRREVERSIBLE_FIELDS.iter().any(|(of, path)| *of == kind && is_below(path))
-    };
-    fields.iter().find(is_irreversible).map(|field| field.path.as_str())
-}
-
-/// Rejects a fault that would make Kubernetes delete the volume claims of a StatefulSet, because no revert can restore their data.
-fn check_claims(journal: &[JournalEntry], targets: &[DynamicObject]) -> Result<(), InjectionError> {
-    let scales_down = |field: &FieldChange| {
-        let [before, after] = [&field.before, &field.after].map(|it| it.as_ref().and_then(serde_json::Value::as_i64));
-        field.path == "/spec/replicas" && after < before
-            || field.path.starts_with("/spec/ordinals") && !is_unchanged(field)
-    };
-    for (JournalEntry { target, revert, .. }, object) in journal.iter().zip(targets) {
-        let (policy, fields) = match revert {
-            RevertAction::Restore { .. } => ("whenDeleted", &[][..]),
-            RevertAction::Fields { fields, .. } if fields.iter().any(scales_down) => ("whenScaled", &fields[..]),
-            _ => continue,
-        };
-        let spec = &object.data["spec"];
-        let patched = fields.iter().filter(|it| it.path.ends_with(policy)).filter_map(|it| it.after.as_ref());
-        let mut values = patched.chain([&spec["persistentVolumeClaimRetentionPolicy"][policy]]);
-        if values.any(|value| value == "Delete") && spec["volumeClaimTemplates"].is_array() {
-            let message = format!(
-                "the fault would delete the volume claims of {}; set its persistentVolumeClaimRetentionPolicy.{policy} to Retain",
-                target.title()
-            );
-            return Err(InjectionError::permanent(reason::IRREVERSIBLE, message));
-        }
-    }
-    Ok(())
-}
-
-/// Rejects changes that can't be reverted, or not safely. The journal is part of the status, which more users can read than a Secret.
-fn check_revertible(journal: &[JournalEntry]) -> Result<(), InjectionError> {
-    const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
-    // The path is that of all annotations if the fault removes all of them.
-    let contains_data = |field: &FieldChange| {
-        !field.path.starts_with("/metadata/")
-            || field.path.ends_with(&LAST_APPLIED.replace('/', "~1"))
-            || field.before.as_ref().is_some_and(|before| before.get(LAST_APPLIED).is_some())
-    };
-    let has_content = ["CustomResourceDefinition", "Namespace", "PersistentVolume", "PersistentVolumeClaim"];
-    let mut restored = journal.iter().filter(|entry| matches!(entry.revert, RevertAction::Restore { .. }));
-    if let Some(entry) = restored.find(|entry| has_content.contains(&entry.target.kind.as_str())) {
-        let message =
-            format!("the content of {} can't be restored; to delete it anyway, unset restore", entry.target.title());
-        return Err(InjectionError::permanent(reason::IRREVERSIBLE, message));
-    }
-    for JournalEntry { target, revert: revert_action, .. } in
-        journal.iter().filter(|entry| entry.target.api_version == "v1")
-    {
-        let is_secret = target.kind == "Secret";
-        let irreversible_field = match revert_action {
-            RevertAction::Fields { fields, .. } => find_irreversible_field(&target.kind, fields),
-            _ => None,
-        };
-        if let Some(path) = irreversible_field {
-            return Err(InjectionError::permanent(
-                reason::IRREVERSIBLE,
-                format!(
-                    "{}: {path} can't be reverted, because the API server would reject its previous value; leave it out of the patch",
-                    target.title()
-                ),
-            ));
-        }
-        let message = match revert_action {
-            RevertAction::Restore { .. } if is_secret => {
-                "the data of a Secret must not be stored in the injection's status; delete it without restore"
-            }
-            RevertAction::Fields { fields, .. } if is_secret && fields.iter().any(contains_data) => {
-                "the data of a Secret must not be stored in the injection's status; only its labels and annotations can be patched"
-            }
-            RevertAction::Fields { fields, .. }
-                if target.kind == "ConfigMap" && fields.iter().any(|it| it.path == "/immutable") =>
-            {
-                "an immutable ConfigMap can't be reverted; leave immutable out of the patch"
-            }
-            _ => continue,
-        };
-        return Err(InjectionError::permanent(reason::DENIED_BY_POLICY, format!("{}: {message}", target.title())));
-    }
-    Ok(())
 }
 
 /// Injects the fault of a journal entry, unless it exists or the decision is too old. The journal must be stored first.
@@ -389,6 +289,21 @@ pub(crate) async fn revert_failure(
         };
     }
     EntryObservation::Retrying { message: failure.message.clone() }
+}
+
+/// Checks that the injection's service account has the given permissions. `purpose` is appended to the error message.
+async fn require_permissions(
+    ctx: &FaultContext<'_>,
+    client: &Client,
+    permissions: &[Permission],
+    purpose: &str,
+) -> Result<(), InjectionError> {
+    missing_permissions(client, permissions).await?.first().map_or(Ok(()), |missing| {
+        Err(InjectionError::Temporary {
+            reason: reason::PERMISSION_DENIED.into(),
+            message: format!("service account {} cannot {missing}{purpose}", ctx.injection.account()),
+        })
+    })
 }
 
 /// Returns whether an object is a role or a binding. A client can write it only if the client has all permissions that the object grants.
@@ -563,37 +478,6 @@ mod tests {
     }
 
     #[test]
-    fn journal_contains_no_secret_data_and_no_irreversible_change() {
-        let patch = |path: &str| json!({"type": "Fields", "fields": [{"path": path, "before": "a", "after": "b"}]});
-        let all_annotations = json!({"type": "Fields", "fields": [
-            {"path": "/metadata/annotations", "before": {"kubectl.kubernetes.io/last-applied-configuration": "{}"}}]});
-        let restore = json!({"type": "Restore", "manifest": {}});
-        let last_applied = "/metadata/annotations/kubectl.kubernetes.io~1last-applied-configuration";
-        for (kind, revert_action, accepted) in [
-            ("Secret", restore.clone(), false),
-            ("PersistentVolumeClaim", restore.clone(), false),
-            ("Secret", patch("/data/password"), false),
-            ("Secret", patch(last_applied), false),
-            ("Secret", all_annotations, false),
-            ("Secret", patch("/metadata/labels/app"), true),
-            ("Secret", json!({"type": "Nothing"}), true),
-            ("ConfigMap", restore, true),
-            ("ConfigMap", patch("/data/mode"), true),
-            ("ConfigMap", patch("/immutable"), false),
-            ("Pod", patch("/spec/activeDeadlineSeconds"), false),
-            ("Pod", patch("/spec/tolerations"), false),
-            ("Pod", patch("/spec/containers/name=app/image"), true),
-            ("PersistentVolumeClaim", patch("/spec/resources/requests/storage"), false),
-            ("Service", patch("/spec/resources/requests/storage"), true),
-        ] {
-            let target = ObjectRef { api_version: "v1".into(), kind: kind.into(), ..ObjectRef::default() };
-            let revert_action: RevertAction = serde_json::from_value(revert_action).unwrap();
-            let journal = [JournalEntry { target, revert: revert_action, ..JournalEntry::default() }];
-            assert_eq!(check_revertible(&journal).is_ok(), accepted, "{journal:?}");
-        }
-    }
-
-    #[test]
     fn journal_whose_fields_have_too_many_parents_is_rejected() {
         let check = |depth: usize| {
             let field = |number| {
@@ -624,28 +508,5 @@ mod tests {
     fn target_with_long_uid_is_rejected() {
         let target = ObjectRef { uid: "u".repeat(150_000), ..ObjectRef::default() };
         assert!(InjectionLimits::check_size(&[JournalEntry { target, ..JournalEntry::default() }]).is_err());
-    }
-
-    #[test]
-    fn fault_that_would_delete_volume_claims_is_rejected() {
-        let scale = |after: u32| RevertAction::Fields {
-            subresource: String::new(),
-            managers: Vec::new(),
-            fields: vec![FieldChange::new("/spec/replicas".into(), Some(3.into()), Some(after.into()))],
-        };
-        let restore = || RevertAction::Restore { manifest: serde_json::Value::Null };
-        for (policy, revert, is_accepted) in [
-            ("whenScaled", scale(1), false),
-            ("whenScaled", scale(5), true),
-            ("whenScaled", restore(), true),
-            ("whenDeleted", scale(0), true),
-            ("whenDeleted", restore(), false),
-            ("whenDeleted", RevertAction::Nothing, true),
-        ] {
-            let spec = serde_json::json!({"volumeClaimTemplates": [{}], "persistentVolumeClaimRetentionPolicy": {policy: "Delete"}});
-            let object = serde_json::from_value(serde_json::json!({"metadata": {}, "spec": spec})).unwrap();
-            let journal = [JournalEntry { revert, ..JournalEntry::default() }];
-            assert_eq!(check_claims(&journal, &[object]).is_ok(), is_accepted, "{policy}: {journal:?}");
-        }
     }
 }

@@ -9,13 +9,14 @@ use serde_json::Value;
 use super::{
     FaultContext, InjectionError,
     probe::{self, Absence},
+    require_permissions,
 };
 use crate::monitors::empty_response;
 use soak_api::{failureinjection::ObjectRef, names::reason, step::ResourceRef};
 use soak_net::{
     clock,
     cluster::{
-        access::{Permission, missing_permissions},
+        access::Permission,
         error::ApiFailure,
         object::ObjectClient,
         watches::{Lease, Lookup},
@@ -110,13 +111,7 @@ async fn check_access(ctx: &FaultContext<'_>, state: Option<&SystemState>, field
     let kind = &target.kind.resource;
     let namespace = target.kind.effective_namespace(&target.namespace);
     let permissions = ["list", "watch"].map(|verb| Permission::new(verb, &kind.group, &kind.plural, namespace));
-    match missing_permissions(&target.client, &permissions).await?.first() {
-        None => Ok(()),
-        Some(missing) => Err(InjectionError::Temporary {
-            reason: reason::PERMISSION_DENIED.into(),
-            message: format!("service account {} cannot {missing} for {field}", ctx.injection.account()),
-        }),
-    }
+    require_permissions(ctx, &target.client, &permissions, &format!(" for {field}")).await
 }
 
 /// Returns whether the condition in `spec.effect` is true, or `None` if that is not known yet.
@@ -211,7 +206,7 @@ async fn check_conditions(
 }
 
 /// Returns whether the status of an object describes an earlier spec.
-fn is_unobserved(object: &Value) -> bool {
+pub(super) fn is_unobserved(object: &Value) -> bool {
     let observed = object["status"]["observedGeneration"].as_i64();
     observed.is_some_and(|observed| Some(observed) < object["metadata"]["generation"].as_i64())
 }

@@ -4,16 +4,13 @@ use kube::{Resource, ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
 use super::{FaultContext, delete, resource::is_created_by_injection, revert_failure, reverted_if_injected};
-use soak_api::{
-    failureinjection::{JournalEntry, ObjectRef},
-    names::RUN_FIELD_MANAGER,
-};
+use soak_api::failureinjection::{JournalEntry, ObjectRef};
 use soak_net::cluster::{
     error::{ApiFailure, Class},
     kinds::uid,
     object::{ObjectClient, PatchKind, WriteMode},
 };
-use soak_plan::injection::EntryObservation;
+use soak_plan::injection::{EntryObservation, managers};
 
 /// Maximum number of owners that a revert reads.
 pub(super) const MAX_OWNERS: usize = 4;
@@ -78,8 +75,7 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifes
 
 /// Returns whether a revert has created the object, but has not restored its field managers yet.
 fn is_managed_by_operator(object: &DynamicObject) -> bool {
-    let mut managers = object.managed_fields().iter().map(|it| (it.manager.as_deref(), it.operation.as_deref()));
-    managers.any(|manager| manager == (Some(RUN_FIELD_MANAGER), Some("Update")))
+    object.managed_fields().iter().any(|entry| managers::is_own(&json!(entry)))
 }
 
 /// Returns whether an object shares an entry of `managedFields` with the deleted object. The timestamps must also match.

@@ -43,7 +43,8 @@ pub fn restore_operations(lost: &[Value], object: &Value) -> Vec<Value> {
     operations
 }
 
-fn is_own(entry: &Value) -> bool {
+/// Returns whether an entry of `managedFields` comes from a fault or its revert.
+pub fn is_own(entry: &Value) -> bool {
     entry["manager"] == RUN_FIELD_MANAGER && entry["operation"] == "Update"
 }
 

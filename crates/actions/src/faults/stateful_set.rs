@@ -1,0 +1,137 @@
+//! Replaces the pods that a fault in the template of a `StatefulSet` has broken.
+//!
+//! The controller of a `StatefulSet` waits until a new pod is ready, even after the template is restored. The fault would stay in that pod.
+
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Pod};
+use kube::{Api, ResourceExt, api::ListParams};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::{FaultContext, InjectionError, recovery::is_unobserved, require_permissions};
+use soak_api::{
+    failureinjection::{FieldChange, JournalEntry, ObjectRef},
+    selector,
+};
+use soak_net::{
+    cluster::{
+        access::Permission,
+        error::{ApiFailure, Class},
+        object::ObjectClient,
+    },
+    pages::Pages,
+};
+
+/// Maximum number of pods that a revert reads.
+const MAX_PODS: usize = 1_000;
+/// Maximum number of reads while a revert waits for the controller to observe the restored template.
+const MAX_READS: usize = 20;
+const READ_INTERVAL: Duration = Duration::from_millis(100);
+/// Tolerated difference between the clocks of the API server and the operator.
+const CLOCK_TOLERANCE_SECONDS: i64 = 3;
+
+/// Returns whether changing these fields of an object makes the controller of a `StatefulSet` replace its pods.
+pub(super) fn starts_rollout(fields: &[FieldChange], object: &Value) -> bool {
+    object["apiVersion"] == "apps/v1"
+        && object["kind"] == "StatefulSet"
+        && object["spec"]["updateStrategy"]["type"] != "OnDelete"
+        && fields.iter().any(|field| field.path.starts_with("/spec/template/"))
+}
+
+/// Checks that the revert will be able to replace pods.
+pub(super) async fn check_permissions(ctx: &FaultContext<'_>, set: &ObjectClient) -> Result<(), InjectionError> {
+    let permissions = ["list", "delete"].map(|verb| Permission::new(verb, "", "pods", Some(&set.namespace)));
+    require_permissions(ctx, &set.client, &permissions, " for the revert of a StatefulSet").await
+}
+
+/// Deletes the pods that keep a `StatefulSet` from returning to its restored template.
+pub(super) async fn delete_stuck_pods(
+    ctx: &FaultContext<'_>,
+    entry: &JournalEntry,
+    target: &ObjectClient,
+) -> Result<(), ApiFailure> {
+    let Some(set) = read_observed(target).await?.filter(|set| set.uid().as_ref() == Some(&entry.target.uid)) else {
+        return Ok(());
+    };
+    let Ok(selector) = selector::parse(&set.spec.selector) else { return Ok(()) };
+    let api = Api::<Pod>::namespaced(target.client.clone(), &target.namespace);
+    let mut pages = Pages::new(&api, ListParams::default().labels_from(&selector), MAX_PODS);
+    while let Some(pods) = pages.next().await? {
+        for pod in pods.iter().filter(|pod| is_stuck(pod, &set, entry.injected_at)) {
+            let (api_version, kind, namespace) = ("v1".into(), "Pod".into(), target.namespace.clone());
+            let pod =
+                ObjectRef { api_version, kind, namespace, name: pod.name_any(), uid: pod.uid().unwrap_or_default() };
+            ctx.resolve(&pod).await?.delete_by_uid(&pod.uid, None).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the `StatefulSet` once its status names the revision of its current template.
+async fn read_observed(target: &ObjectClient) -> Result<Option<StatefulSet>, ApiFailure> {
+    for _ in 0..MAX_READS {
+        let object = serde_json::to_value(target.get().await?).unwrap_or_default();
+        if !is_unobserved(&object) {
+            return Ok(StatefulSet::deserialize(&object).ok());
+        }
+        tokio::time::sleep(READ_INTERVAL).await;
+    }
+    let message = format!("the controller of {} has not observed the restored template yet", target.display_name());
+    Err(ApiFailure::definite(Class::Conflict, message))
+}
+
+/// Returns whether a pod was created from the patched template and is not ready.
+fn is_stuck(pod: &Pod, set: &StatefulSet, injected_at: Option<DateTime<Utc>>) -> bool {
+    let Some(status) = &set.status else { return false };
+    let revision = pod.labels().get("controller-revision-hash");
+    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    let is_ready = conditions.any(|it| it.type_ == "Ready" && it.status == "True");
+    let is_owned = pod.owner_references().iter().any(|owner| Some(&owner.uid) == set.metadata.uid.as_ref());
+    let partition = set.spec.update_strategy.as_ref().and_then(|it| it.rolling_update.as_ref()?.partition);
+    let is_older = (pod.creation_timestamp().zip(injected_at))
+        .is_some_and(|(created, injected)| created.0.as_second() + CLOCK_TOLERANCE_SECONDS < injected.timestamp());
+    // The patched revision becomes the current one if all of its pods are ready, even briefly.
+    let is_unaffected = revision == status.current_revision.as_ref() && (is_older || partition > Some(0));
+    let is_restored = revision == status.update_revision.as_ref();
+    is_owned && !is_ready && !is_restored && !is_unaffected && pod.metadata.deletion_timestamp.is_none()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_unready_pods_of_fault_are_stuck() {
+        let (before, after) = ("2027-01-15T07:00:00Z", "2027-01-15T08:00:00Z");
+        for (current, revision, created, ready, owner, expected) in [
+            ("good", "bad", after, "False", "u", true),
+            ("bad", "bad", after, "False", "u", true),
+            ("good", "bad", after, "True", "u", false),
+            ("good", "good", after, "False", "u", false),
+            ("older", "older", before, "False", "u", false),
+            ("good", "bad", after, "False", "other", false),
+        ] {
+            let set = json!({
+                "metadata": {"uid": "u"}, "spec": {},
+                "status": {"currentRevision": current, "updateRevision": "good"},
+            });
+            let pod = json!({
+                "metadata": {
+                    "labels": {"controller-revision-hash": revision}, "creationTimestamp": created,
+                    "ownerReferences": [{"uid": owner}],
+                },
+                "status": {"conditions": [{"type": "Ready", "status": ready}]},
+            });
+            let stuck = is_stuck(
+                &Pod::deserialize(&pod).unwrap(),
+                &StatefulSet::deserialize(&set).unwrap(),
+                after.parse().ok(),
+            );
+            assert_eq!(stuck, expected, "{pod}");
+        }
+    }
+}
