@@ -28,6 +28,8 @@ const MAX_READ: usize = 220;
 enum Problem {
     /// A later attempt can succeed.
     Temporary(String),
+    /// The summary of the run is missing or damaged.
+    Lost(String),
     Unusable(String),
 }
 
@@ -50,7 +52,9 @@ pub async fn load(task_ctx: &TaskContext, spec: &Baseline) -> Validation {
     match try_load(task_ctx, spec).await {
         Ok(data) => Validation::AcceptedWithBaseline(Box::new(data)),
         Err(Problem::Temporary(problem)) => Validation::NotYet { reason, message: describe(problem) },
-        Err(Problem::Unusable(problem)) => Validation::Invalid { reason, message: describe(problem) },
+        Err(Problem::Lost(problem) | Problem::Unusable(problem)) => {
+            Validation::Invalid { reason, message: describe(problem) }
+        }
     }
 }
 
@@ -102,7 +106,13 @@ impl Loader<'_> {
                 }
             };
             match fair::with_memory_for(namespace.clone(), Box::pin(add)).await {
-                Err(Problem::Unusable(problem)) => _ = self.data.rejection.get_or_insert(problem),
+                Err(Problem::Lost(problem)) if self.data.rejection.is_none() => {
+                    self.data.rejection = Some(format!("{problem}; to start a new baseline, delete that run"));
+                    self.data.is_lost = true;
+                }
+                Err(Problem::Lost(problem) | Problem::Unusable(problem)) => {
+                    _ = self.data.rejection.get_or_insert(problem);
+                }
                 result => result?,
             }
             if self.data.runs.len() >= count {
@@ -139,15 +149,15 @@ impl Loader<'_> {
 
     /// Adds a summary from the store of this run. `digest` comes from the status or the index of the earlier run.
     async fn add_summary(&mut self, run: &RunRef, digest: Option<&str>) -> Result<(), Problem> {
-        let unusable = |problem: &str| Problem::Unusable(format!("the summary of run {} {problem}", run.name));
+        let lost = |problem: &str| Problem::Lost(format!("the summary of run {} {problem}", run.name));
         let objects = records::object_store(self.task_ctx).await?;
         let text = results::read_summary(self.client.clone(), objects.as_deref(), run).await?;
         let place = if objects.is_some() { "the object store" } else { "a ConfigMap" };
-        let text = text.ok_or_else(|| unusable(&format!("does not exist in {place}")))?;
+        let text = text.ok_or_else(|| lost(&format!("does not exist in {place}")))?;
         if digest.is_some_and(|digest| digest != soak_api::records::digest(&text)) {
-            return Err(unusable("was modified"));
+            return Err(lost("was modified"));
         }
-        let summary = soak_api::limits::parse(&text).map_err(|_| unusable("is invalid"))?;
+        let summary = soak_api::limits::parse(&text).map_err(|_| lost("is invalid"))?;
         baseline::add(&self.task_ctx.plan, &self.environment, &summary, &mut self.data).map_err(Problem::Unusable)
     }
 }

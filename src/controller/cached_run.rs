@@ -120,7 +120,10 @@ impl From<Received> for CachedRun {
         let fields = status.read_fields();
         let phase = RunPhase::deserialize(&fields.phase).unwrap_or_default();
         let schedule = ScheduledRun::of(&metadata, &spec, &fields).map(Box::new);
-        Self { metadata: metadata.into(), spec: spec.0, status: status.0, content: Content::Cached, phase, schedule }
+        let owner = metadata.controller::<SoakSchedule>().map(|schedule| vec![schedule.clone()]);
+        let mut metadata = ObjectMeta::from(metadata);
+        metadata.owner_references = owner.or(metadata.owner_references);
+        Self { metadata, spec: spec.0, status: status.0, content: Content::Cached, phase, schedule }
     }
 }
 

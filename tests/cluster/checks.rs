@@ -1,5 +1,10 @@
 //! `criteria.checks` with a baseline, and the effects of faults.
 
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::{
+    Api, ResourceExt,
+    api::{DeleteParams, ListParams},
+};
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, Operator, plugin};
@@ -59,6 +64,18 @@ async fn run_is_compared_with_baseline_that_its_account_can_read() {
     expect("other", reason::BASELINE_UNUSABLE, "run first is not comparable").await;
     let trend = String::from_utf8(plugin(&namespace, &["trend", "first", "same", "worse"]).stdout).unwrap();
     assert!(trend.contains("▁▁█") && trend.contains("since 2 earlier runs is 50 %"), "{trend}");
+
+    // A regression doesn't become the baseline if the summaries of the earlier runs are lost.
+    let maps = Api::<ConfigMap>::namespaced(namespace.client.clone(), &namespace.name);
+    for name in maps.list(&ListParams::default()).await.unwrap().iter().map(ResourceExt::name_any) {
+        if name.ends_with("-summary") {
+            maps.delete(&name, &DeleteParams::default()).await.unwrap();
+        }
+    }
+    for name in ["lost", "still-lost"] {
+        start(name, 150, json!({"lastRuns": 3}), "10ms").await;
+        expect(name, reason::INCONCLUSIVE, "to start a new baseline").await;
+    }
     namespace.delete().await;
 }
 

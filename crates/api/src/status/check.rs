@@ -76,6 +76,9 @@ pub struct BaselineData {
     pub means: BTreeMap<String, Vec<(f64, u64)>>,
     /// Reason why the newest of the rejected runs can't be used.
     pub rejection: Option<String>,
+    /// Whether the summary of the newest rejected run is missing or damaged. If true, the current run doesn't become the baseline.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_lost: bool,
 }
 
 /// Samples of a check, including those that its monitor has taken in the current cycle.

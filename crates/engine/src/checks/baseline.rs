@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use soak_api::{
+    SoakRun,
     criteria::{Difference, Statistic},
     names::reason,
     records::{Environment, SummaryRecord},
@@ -14,6 +15,13 @@ use soak_plan::Plan;
 /// Returns whether `baseline.lastRuns` selects a run. The first run of a schedule can't succeed, because it has no baseline itself.
 pub fn is_candidate(status: &SoakRunStatus) -> bool {
     status.phase == RunPhase::Succeeded || (status.phase.is_final() && status.reason == reason::NO_BASELINE)
+}
+
+/// Returns whether later runs of a schedule can need a run as their baseline. Only the history limit of the schedule deletes such a run.
+pub(crate) fn is_needed_by_schedule(run: &SoakRun, status: &SoakRunStatus) -> bool {
+    let has_schedule = run.metadata.owner_references.iter().flatten().any(|owner| owner.kind == "SoakSchedule");
+    let was_compared = status.checks.as_ref().is_some_and(|checks| !checks.baseline.runs.is_empty());
+    has_schedule && is_candidate(status) && (was_compared || status.reason == reason::NO_BASELINE)
 }
 
 /// Adds the measurements of an earlier run to the baseline of a run in `environment`.

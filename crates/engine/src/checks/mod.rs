@@ -153,5 +153,6 @@ pub(super) fn has_final_failure(plan: &Plan, status: &SoakRunStatus) -> bool {
 
 /// Returns whether a check has measured its metric, but no earlier run has.
 pub(super) fn lacks_baseline(Evidence { metric, mean, .. }: &Evidence, status: &SoakRunStatus) -> bool {
-    mean.is_some() && status.checks.as_ref().is_some_and(|state| !state.baseline.means.contains_key(metric))
+    let baseline = status.checks.as_ref().map(|state| &state.baseline);
+    mean.is_some() && baseline.is_some_and(|it| !it.is_lost && !it.means.contains_key(metric))
 }

@@ -74,12 +74,17 @@ impl ScheduleMachine<'_> {
     }
 
     /// Requests the deletion of the oldest finished runs. Successful and other runs have separate limits. Failed runs must not
-    /// displace the first baseline, because their regression would become the next one.
+    /// displace the first baseline, because their regression would become the next one. The run in `baseline.run` is never deleted.
     pub(super) fn delete_old_runs(&mut self) {
         let spec = &self.schedule.spec;
+        let baseline = &spec.run_template.spec["criteria"]["baseline"]["run"];
         for (succeeded, limit) in [(true, spec.successful_runs_history_limit), (false, spec.failed_runs_history_limit)]
         {
-            let finished = self.observation.runs.iter().filter(|run| run.phase.is_final() && !run.deleting);
+            let finished = self
+                .observation
+                .runs
+                .iter()
+                .filter(|run| run.phase.is_final() && !run.deleting && *baseline != run.name);
             let mut matching: Vec<&RunObservation> = finished
                 .filter(|run| (run.phase == RunPhase::Succeeded || run.is_first_baseline) == succeeded)
                 .collect();

@@ -255,6 +255,21 @@ fn finished_run_is_deleted_after_ttl() {
     assert!(world.deleted || world.run.metadata.finalizers.is_none());
 }
 
+#[test]
+fn ttl_does_not_delete_baseline_of_schedule() {
+    for (owner, is_deleted) in [("SoakSchedule", false), ("Workflow", true)] {
+        let mut world = World::new(json!({"ttlAfterFinished": "1h"}));
+        let owner = json!([{"apiVersion": "v1", "kind": owner, "name": "nightly", "uid": "s"}]);
+        world.run.metadata.owner_references = serde_json::from_value(owner).unwrap();
+        let baseline = soak_api::status::BaselineData { runs: vec!["earlier".into()], ..Default::default() };
+        world.validation = Some(soak_plan::Validation::AcceptedWithBaseline(Box::new(baseline)));
+        world.run_for(HOUR);
+        world.now += HOUR;
+        world.settle();
+        assert_eq!(world.run.metadata.deletion_timestamp.is_some(), is_deleted);
+    }
+}
+
 /// Returns a step that applies a `ConfigMap`.
 pub(super) fn apply(name: &str, delete_after: &str) -> Value {
     let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});

@@ -192,6 +192,17 @@ fn failed_runs_do_not_displace_first_baseline() {
 }
 
 #[test]
+fn fixed_baseline_is_not_deleted() {
+    let mut world = World::new(&json!({"successfulRunsHistoryLimit": 1, "schedule": "0 * * * *"}));
+    world.edit(|spec| spec.run_template.spec["criteria"] = json!({"baseline": {"run": "nightly-202611251300"}}));
+    for hour in [13, 14, 15] {
+        world.advance_to(&format!("25T{hour}:00:00"));
+        world.finish_run(&format!("nightly-20261125{hour}00"), RunPhase::Succeeded);
+    }
+    assert_eq!(world.deleted_runs, ["nightly-202611251400"]);
+}
+
+#[test]
 fn history_limits_apply_per_outcome() {
     use RunPhase::{Aborted, Failed, Inconclusive, Succeeded};
     let mut world =
