@@ -10,39 +10,6 @@ use soak_api::{
 };
 use soak_plan::injection::fields::is_unchanged;
 
-/// Checks that all entries of a journal can be reverted. `targets` has the same order as the journal.
-pub(super) fn check(journal: &[JournalEntry], targets: &[DynamicObject]) -> Result<(), InjectionError> {
-    check_revertible(journal)?;
-    check_claims(journal, targets)?;
-    journal.iter().zip(targets).try_for_each(|(entry, object)| {
-        find_lasting_effect(entry, &object.data["spec"]).map_or(Ok(()), |problem| {
-            Err(InjectionError::permanent(reason::IRREVERSIBLE, format!("{}: {problem}", entry.target.title())))
-        })
-    })
-}
-
-/// Describes how Kubernetes would react to a fault, if that reaction would remain after the revert.
-fn find_lasting_effect(JournalEntry { target, revert, .. }: &JournalEntry, spec: &Value) -> Option<&'static str> {
-    let is_restored = matches!(revert, RevertAction::Restore { .. });
-    let changes = |path: &str| match revert {
-        RevertAction::Fields { fields, .. } => fields.iter().any(|it| it.path.starts_with(path) && !is_unchanged(it)),
-        _ => false,
-    };
-    let has_manual_endpoints = spec["selector"].is_null() && spec["type"] != "ExternalName";
-    match (target.api_version.as_str(), target.kind.as_str()) {
-        ("v1", "Service") if has_manual_endpoints && (is_restored || changes("/spec/selector")) => Some(
-            "the Service has no selector, so Kubernetes would remove its Endpoints permanently; choose its Endpoints or EndpointSlice as the target instead",
-        ),
-        ("apps/v1", "Deployment") if is_restored && spec["paused"] == true => {
-            Some("a paused Deployment would have no pods after it is restored; resume it first")
-        }
-        ("batch/v1", "Job") if changes("/spec/activeDeadlineSeconds") => {
-            Some("a Job that exceeds its activeDeadlineSeconds fails permanently; patch spec.suspend instead")
-        }
-        _ => None,
-    }
-}
-
 /// Fields of pods and volume claims that the API server lets clients change only in one direction.
 const IRREVERSIBLE_FIELDS: [(&str, &str); 9] = [
     ("Pod", "/spec/activeDeadlineSeconds"),
@@ -56,95 +23,116 @@ const IRREVERSIBLE_FIELDS: [(&str, &str); 9] = [
     ("PersistentVolumeClaim", "/spec/volumeName"),
 ];
 
-/// Returns the path of a changed field whose previous value the API server would reject.
-fn find_irreversible_field<'a>(kind: &str, fields: &'a [FieldChange]) -> Option<&'a str> {
-    let is_irreversible = |field: &&FieldChange| {
-        let is_below =
-            |path: &str| field.path.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-        !is_unchanged(field) && IRREVERSIBLE_FIELDS.iter().any(|(of, path)| *of == kind && is_below(path))
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+const MANUAL_ENDPOINTS: &str = "the Service has no selector, so Kubernetes would remove its Endpoints permanently; choose its \
+    Endpoints or EndpointSlice as the target instead";
+
+/// Checks that all entries of a journal can be reverted. `targets` has the same order as the journal, and is empty if the fault selects no
+/// objects.
+pub(super) fn check(journal: &[JournalEntry], targets: &[DynamicObject]) -> Result<(), InjectionError> {
+    for (index, JournalEntry { target, revert, .. }) in journal.iter().enumerate() {
+        let spec = targets.get(index).map_or(&Value::Null, |object| &object.data["spec"]);
+        let kind = (target.api_version.as_str(), target.kind.as_str());
+        let rejection = match revert {
+            RevertAction::Restore { .. } => check_restore(kind, spec),
+            RevertAction::Fields { fields, .. } => check_patch(kind, spec, fields),
+            _ => None,
+        };
+        if let Some((reason, problem)) = rejection {
+            return Err(InjectionError::permanent(reason, format!("{}: {problem}", target.title())));
+        }
+    }
+    Ok(())
+}
+
+/// Reason and message of a rejected fault.
+type Rejection = (&'static str, String);
+
+/// Returns why an object with this API version and kind can't be deleted and restored.
+fn check_restore(kind: (&str, &str), spec: &Value) -> Option<Rejection> {
+    let problem = match kind {
+        // More users can read the journal than a Secret.
+        ("v1", "Secret") => {
+            let problem =
+                "the data of a Secret must not be stored in the injection's status; delete it without restore";
+            return Some((reason::DENIED_BY_POLICY, problem.into()));
+        }
+        (_, "CustomResourceDefinition" | "Namespace" | "PersistentVolume" | "PersistentVolumeClaim") => {
+            "its content can't be restored; to delete it anyway, unset restore"
+        }
+        ("v1", "ServiceAccount") => "its tokens can't be restored; to delete it anyway, unset restore",
+        ("v1", "Service") if has_manual_endpoints(spec) => MANUAL_ENDPOINTS,
+        ("apps/v1", "Deployment") if spec["paused"] == true => {
+            "a paused Deployment would have no pods after it is restored; resume it first"
+        }
+        _ => return check_claims(spec, "whenDeleted", &[]),
     };
-    fields.iter().find(is_irreversible).map(|field| field.path.as_str())
+    Some((reason::IRREVERSIBLE, problem.into()))
+}
+
+/// Returns why these fields of an object with this API version and kind can't be changed and reverted.
+fn check_patch(kind: (&str, &str), spec: &Value, fields: &[FieldChange]) -> Option<Rejection> {
+    let find_change = |path: &str| {
+        let is_below = |rest: &str| rest.is_empty() || rest.starts_with('/');
+        fields.iter().find(|field| field.path.strip_prefix(path).is_some_and(is_below) && !is_unchanged(field))
+    };
+    let mut one_way = IRREVERSIBLE_FIELDS.iter().filter(|(name, _)| kind == ("v1", *name));
+    if let Some(FieldChange { path, .. }) = one_way.find_map(|(_, path)| find_change(path)) {
+        let problem = format!(
+            "{path} can't be reverted, because the API server would reject its previous value; leave it out of the patch"
+        );
+        return Some((reason::IRREVERSIBLE, problem));
+    }
+    let (reason, problem) = match kind {
+        ("v1", "Secret") if fields.iter().any(contains_data) => (
+            reason::DENIED_BY_POLICY,
+            "the data of a Secret must not be stored in the injection's status; only its labels and annotations can be patched",
+        ),
+        ("v1", "ConfigMap") if fields.iter().any(|field| field.path == "/immutable") => {
+            (reason::DENIED_BY_POLICY, "an immutable ConfigMap can't be reverted; leave immutable out of the patch")
+        }
+        ("v1", "Service") if has_manual_endpoints(spec) && find_change("/spec/selector").is_some() => {
+            (reason::IRREVERSIBLE, MANUAL_ENDPOINTS)
+        }
+        ("batch/v1", "Job") if find_change("/spec/activeDeadlineSeconds").is_some() => (
+            reason::IRREVERSIBLE,
+            "a Job that exceeds its activeDeadlineSeconds fails permanently; patch spec.suspend instead",
+        ),
+        _ if fields.iter().any(scales_down) || find_change("/spec/ordinals").is_some() => {
+            return check_claims(spec, "whenScaled", fields);
+        }
+        _ => return None,
+    };
+    Some((reason, problem.into()))
 }
 
 /// Rejects a fault that would make Kubernetes delete the volume claims of a StatefulSet, because no revert can restore their data.
-fn check_claims(journal: &[JournalEntry], targets: &[DynamicObject]) -> Result<(), InjectionError> {
-    let scales_down = |field: &FieldChange| {
-        let [before, after] = [&field.before, &field.after].map(|it| it.as_ref().and_then(Value::as_i64));
-        field.path == "/spec/replicas" && after < before
-            || field.path.starts_with("/spec/ordinals") && !is_unchanged(field)
-    };
-    for (JournalEntry { target, revert, .. }, object) in journal.iter().zip(targets) {
-        let (policy, fields) = match revert {
-            RevertAction::Restore { .. } => ("whenDeleted", &[][..]),
-            RevertAction::Fields { fields, .. } if fields.iter().any(scales_down) => ("whenScaled", &fields[..]),
-            _ => continue,
-        };
-        let spec = &object.data["spec"];
-        let patched = fields.iter().filter(|it| it.path.ends_with(policy)).filter_map(|it| it.after.as_ref());
-        let mut values = patched.chain([&spec["persistentVolumeClaimRetentionPolicy"][policy]]);
-        if values.any(|value| value == "Delete") && spec["volumeClaimTemplates"].is_array() {
-            let message = format!(
-                "the fault would delete the volume claims of {}; set its persistentVolumeClaimRetentionPolicy.{policy} to Retain",
-                target.title()
-            );
-            return Err(InjectionError::permanent(reason::IRREVERSIBLE, message));
-        }
-    }
-    Ok(())
+fn check_claims(spec: &Value, policy: &str, fields: &[FieldChange]) -> Option<Rejection> {
+    let patched = fields.iter().filter(|field| field.path.ends_with(policy)).filter_map(|field| field.after.as_ref());
+    let mut values = patched.chain([&spec["persistentVolumeClaimRetentionPolicy"][policy]]);
+    (values.any(|value| value == "Delete") && spec["volumeClaimTemplates"].is_array()).then(|| {
+        let problem = format!(
+            "the fault would delete its volume claims; set persistentVolumeClaimRetentionPolicy.{policy} to Retain"
+        );
+        (reason::IRREVERSIBLE, problem)
+    })
 }
 
-/// Rejects changes that can't be reverted or that would expose the data of a Secret. More users can read the journal than a Secret.
-fn check_revertible(journal: &[JournalEntry]) -> Result<(), InjectionError> {
-    const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
-    // The path is that of all annotations if the fault removes all of them.
-    let contains_data = |field: &FieldChange| {
-        !field.path.starts_with("/metadata/")
-            || field.path.ends_with(&LAST_APPLIED.replace('/', "~1"))
-            || field.before.as_ref().is_some_and(|before| before.get(LAST_APPLIED).is_some())
-    };
-    for JournalEntry { target, .. } in journal.iter().filter(|it| matches!(it.revert, RevertAction::Restore { .. })) {
-        let lost = match target.kind.as_str() {
-            "CustomResourceDefinition" | "Namespace" | "PersistentVolume" | "PersistentVolumeClaim" => "content",
-            "ServiceAccount" if target.api_version == "v1" => "tokens",
-            _ => continue,
-        };
-        let message = format!("the {lost} of {} can't be restored; to delete it anyway, unset restore", target.title());
-        return Err(InjectionError::permanent(reason::IRREVERSIBLE, message));
-    }
-    for JournalEntry { target, revert: revert_action, .. } in
-        journal.iter().filter(|entry| entry.target.api_version == "v1")
-    {
-        let is_secret = target.kind == "Secret";
-        let irreversible_field = match revert_action {
-            RevertAction::Fields { fields, .. } => find_irreversible_field(&target.kind, fields),
-            _ => None,
-        };
-        if let Some(path) = irreversible_field {
-            return Err(InjectionError::permanent(
-                reason::IRREVERSIBLE,
-                format!(
-                    "{}: {path} can't be reverted, because the API server would reject its previous value; leave it out of the patch",
-                    target.title()
-                ),
-            ));
-        }
-        let message = match revert_action {
-            RevertAction::Restore { .. } if is_secret => {
-                "the data of a Secret must not be stored in the injection's status; delete it without restore"
-            }
-            RevertAction::Fields { fields, .. } if is_secret && fields.iter().any(contains_data) => {
-                "the data of a Secret must not be stored in the injection's status; only its labels and annotations can be patched"
-            }
-            RevertAction::Fields { fields, .. }
-                if target.kind == "ConfigMap" && fields.iter().any(|it| it.path == "/immutable") =>
-            {
-                "an immutable ConfigMap can't be reverted; leave immutable out of the patch"
-            }
-            _ => continue,
-        };
-        return Err(InjectionError::permanent(reason::DENIED_BY_POLICY, format!("{}: {message}", target.title())));
-    }
-    Ok(())
+fn has_manual_endpoints(service: &Value) -> bool {
+    service["selector"].is_null() && service["type"] != "ExternalName"
+}
+
+fn scales_down(field: &FieldChange) -> bool {
+    let [before, after] = [&field.before, &field.after].map(|it| it.as_ref().and_then(Value::as_i64));
+    field.path == "/spec/replicas" && after < before
+}
+
+/// Returns whether a field of a Secret contains its data.
+fn contains_data(field: &FieldChange) -> bool {
+    !field.path.starts_with("/metadata/")
+        || field.path.ends_with(&LAST_APPLIED.replace('/', "~1"))
+        // The path is that of all annotations if the fault removes all of them.
+        || field.before.as_ref().is_some_and(|before| before.get(LAST_APPLIED).is_some())
 }
 
 #[cfg(test)]
@@ -181,7 +169,7 @@ mod tests {
             let target = ObjectRef { api_version: "v1".into(), kind: kind.into(), ..ObjectRef::default() };
             let revert_action: RevertAction = serde_json::from_value(revert_action).unwrap();
             let journal = [JournalEntry { target, revert: revert_action, ..JournalEntry::default() }];
-            assert_eq!(check_revertible(&journal).is_ok(), accepted, "{journal:?}");
+            assert_eq!(check(&journal, &[]).is_ok(), accepted, "{journal:?}");
         }
     }
 
@@ -205,7 +193,7 @@ mod tests {
                 json!({"volumeClaimTemplates": [{}], "persistentVolumeClaimRetentionPolicy": {policy: "Delete"}});
             let object = serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
             let journal = [JournalEntry { revert, ..JournalEntry::default() }];
-            assert_eq!(check_claims(&journal, &[object]).is_ok(), is_accepted, "{policy}: {journal:?}");
+            assert_eq!(check(&journal, &[object]).is_ok(), is_accepted, "{policy}: {journal:?}");
         }
     }
 
