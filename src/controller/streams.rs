@@ -86,6 +86,10 @@ impl LogFollower {
             // Without an error, the connection was closed before the container terminated.
             if let (Err(failure), true) = (read, tries + 1 == MAX_ATTEMPTS) {
                 warn!(pod = self.pod, %failure, "failed to read a log to its end");
+                // An empty file would claim that the container has printed nothing.
+                if log.bytes() == 0 {
+                    return;
+                }
             }
             tries = if log.bytes() > before { 0 } else { tries + 1 };
             sleep(RETRY_DELAY * tries.max(1)).await;
@@ -118,6 +122,9 @@ impl LogFollower {
                 return Ok(());
             }
             let skipped = usize::try_from(known.saturating_sub(position)).unwrap_or(usize::MAX).min(count);
+            if log.bytes() == 0 {
+                steps::check_log(&chunk[..count])?;
+            }
             if !log.contains_at(position, &chunk[..skipped]) {
                 // Once the container is removed, the kubelet sends an error message in place of the log.
                 return Ok(());

@@ -83,7 +83,22 @@ pub async fn read_tail(
         }
         Ok(end.into_tail().keep_lines(lines))
     };
-    with_timeout(READ_TIMEOUT, read).await
+    let tail = with_timeout(READ_TIMEOUT, read).await?;
+    check_log(tail.text.as_bytes())?;
+    Ok(tail)
+}
+
+/// Checks the start of a response. Once a container is removed, the kubelet sends an error message in place of its log.
+///
+/// # Errors
+///
+/// Returns an error if the response is such a message.
+pub fn check_log(start: &[u8]) -> Result<(), ApiFailure> {
+    let messages = ["unable to retrieve container logs for ", "failed to try resolving symlinks in path "];
+    if messages.iter().any(|message| start.starts_with(message.as_bytes())) && !start.contains(&b'\n') {
+        return Err(ApiFailure::definite(Class::NotFound, "the node no longer has the log of the container"));
+    }
+    Ok(())
 }
 
 /// Output of a container. Stores only the start and the end of a long log, and the number of bytes between them.
@@ -109,7 +124,9 @@ pub async fn read_log(cluster: &Cluster, run: &RunIdentity, pod: &str) -> Result
             log.push(&chunk[..count]);
         }
     };
-    with_timeout(FULL_READ_TIMEOUT, read).await
+    let log = with_timeout(FULL_READ_TIMEOUT, read).await?;
+    check_log(&log.head)?;
+    Ok(log)
 }
 
 /// Reads at most `limit` bytes of the log of the artifacts container, as far as the node still has it.
@@ -321,6 +338,8 @@ mod tests {
                 && log.contains_at(100, b"later")
         );
         assert!(!log.contains_at(0, b"unable to retrieve") && !log.contains_at(6, b"start"));
+        assert!(check_log(b"unable to retrieve container logs for containerd://4f").is_err());
+        assert!(check_log(b"unable to retrieve container logs for my pod\n").is_ok());
     }
 
     #[test]

@@ -48,8 +48,8 @@ use soak_plan::observations::StepObservation;
 
 pub use context::{RunIdentity, StartedStep, StepContext, StepHandle, StepSettings};
 pub use logs::{
-    ContainerLog, LogTail, MAX_BYTES as MAX_LOG_BYTES, MAX_LINES as MAX_LOG_LINES, read_artifacts, read_log, read_tail,
-    stream_artifacts, stream_log,
+    ContainerLog, LogTail, MAX_BYTES as MAX_LOG_BYTES, MAX_LINES as MAX_LOG_LINES, check_log, read_artifacts, read_log,
+    read_tail, stream_artifacts, stream_log,
 };
 pub use pod::{delete_pod, next_check_at, observe_pods, step_key};
 pub use tracked_objects::{DeleteResult, delete_tracked_object};
