@@ -105,6 +105,11 @@ fn section_cases(section: &CycleRecord) -> Vec<TestCase<'_>> {
     if section.outcome != Outcome::Succeeded && section.phases.iter().all(|phase| phase.outcome == Outcome::Succeeded) {
         cases.push(failure_case(None, "(all)", section.outcome, section.failure.as_ref()));
     }
+    // An interruption has prevented the retry of a phase, so its failure is not final.
+    if section.outcome == Outcome::Inconclusive && section.phases.iter().all(|it| it.outcome != Outcome::Inconclusive) {
+        let failed = cases.iter_mut().filter(|case| case.outcome == Some(Outcome::Failed));
+        failed.for_each(|case| case.outcome = Some(Outcome::Inconclusive));
+    }
     cases
 }
 

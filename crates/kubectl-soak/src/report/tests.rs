@@ -221,6 +221,18 @@ fn junit_shows_reason_of_run_if_cycles_do_not_explain_verdict() {
 }
 
 #[test]
+fn junit_has_no_failure_if_abort_prevented_retry_of_phase() {
+    let mut records = run("tonight", FAILING);
+    let failed = records.cycles.iter_mut().filter(|cycle| cycle.outcome == Outcome::Failed);
+    failed.for_each(|cycle| cycle.outcome = Outcome::Inconclusive);
+    let report = create_report(&records, None);
+    let suites = super::cases::test_suites(&report, &records);
+    let mut cases = suites.iter().filter(|suite| suite.section.is_some()).flat_map(|suite| &suite.cases);
+    assert!(cases.clone().all(|case| case.outcome != Some(Outcome::Failed)));
+    assert!(cases.any(|case| case.outcome == Some(Outcome::Inconclusive)));
+}
+
+#[test]
 fn shares_are_omitted_if_records_are_missing() {
     let mut records = run("tonight", FAILING);
     records.cycles.remove(0);
