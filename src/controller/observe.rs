@@ -109,13 +109,21 @@ fn observe_clusters(
             },
             Some((
                 cluster,
-                ConnectionHealth { is_reachable: reachable, reason, message, version, latency_milliseconds },
+                ConnectionHealth {
+                    is_reachable: reachable,
+                    reason,
+                    message,
+                    version,
+                    latency_milliseconds,
+                    checked_at,
+                },
             )) => ClusterObservation {
                 reachable: *reachable,
                 reason: reason.clone(),
                 message: message.clone(),
                 version: version.clone(),
                 latency_milliseconds: *latency_milliseconds,
+                checked_at: *checked_at,
                 cluster_id: cluster.as_ref().map_or_else(String::new, |cluster| cluster.identity.to_string()),
                 secret: target.secret_ref.as_ref().map_or_else(String::new, |it| format!("{}/{}", it.name, it.key)),
                 pods_unknown: target.runs_pods

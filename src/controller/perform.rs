@@ -133,6 +133,10 @@ pub async fn perform(
 fn task_for(effect: &Effect, run: &SoakRun, cache: &RunCache) -> Option<Task> {
     Some(match effect {
         Effect::AddFinalizer | Effect::RemoveFinalizer | Effect::EmitEvent(_) => return None,
+        Effect::CheckCluster(name) => {
+            cache.connections.request_check(name);
+            return None;
+        }
         Effect::EvaluateMonitor(name, after) => {
             cache.evaluate_monitor(name, *after);
             return None;

@@ -313,7 +313,7 @@ impl RunReconciler<'_> {
     /// engine requests it again.
     fn is_read_only(&self, effect: &Effect) -> bool {
         match effect {
-            Effect::ObserveStep(_) | Effect::EvaluateMonitor(..) => true,
+            Effect::ObserveStep(_) | Effect::CheckCluster(_) | Effect::EvaluateMonitor(..) => true,
             // The status of a new run attempt must replace the result of the previous attempt first, because clients
             // can wait for it.
             Effect::Validate => self.run.status.as_ref().is_some_and(|status| status.attempt <= 1),

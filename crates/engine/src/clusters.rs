@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use chrono::{DateTime, TimeDelta, Utc};
+
 use super::{Context, monitor};
 use soak_api::{
     cluster::RoleSwapPolicy,
@@ -9,7 +11,10 @@ use soak_api::{
     status::{ClusterStatus, Outcome, SoakRunStatus, is_same_cluster},
     text,
 };
-use soak_plan::{ObjectEventType, Plan, plan::StepPlan};
+use soak_plan::{Effect, ObjectEventType, Plan, plan::StepPlan};
+
+/// Time for which a check shows that a cluster responds.
+const CHECK_VALIDITY: TimeDelta = TimeDelta::seconds(1);
 
 /// Returns the name of the cluster on which a step acts. `None` stands for the operator's cluster.
 pub(super) fn step_cluster(step_plan: &StepPlan, roles: &BTreeMap<String, String>) -> Option<String> {
@@ -19,6 +24,17 @@ pub(super) fn step_cluster(step_plan: &StepPlan, roles: &BTreeMap<String, String
 /// Returns the cluster of a role. Any other name is the name of a cluster.
 pub(super) fn resolve_role(name: &str, roles: &BTreeMap<String, String>) -> String {
     roles.get(name).cloned().unwrap_or_else(|| name.to_owned())
+}
+
+/// Requests a check of a cluster if it may have stopped responding before `at`. Returns whether it has requested one. The watches of a
+/// cluster that hangs keep their last state, and report no error.
+pub(super) fn request_check(name: &str, at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
+    let cluster = context.observations.clusters.get(name).filter(|cluster| cluster.reachable);
+    let is_behind = cluster.and_then(|cluster| cluster.checked_at).is_some_and(|checked| checked + CHECK_VALIDITY < at);
+    if is_behind {
+        context.request(Effect::CheckCluster(name.to_owned()));
+    }
+    is_behind
 }
 
 /// Swaps the roles after a cycle if the policy requires it.

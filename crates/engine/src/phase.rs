@@ -153,8 +153,7 @@ pub(super) fn advance(
             phase.was_suspended |= could_start && !starts && status.retry_at.is_none_or(|at| context.has_reached(at));
             let conditions = if starts { count_conditions(step_plan, status, context.now) } else { 0 };
             let due_at = status.due_at.take().unwrap_or(context.now);
-            if conditions > 0 && monitor::delays_conditions(section.monitors, &step_plan.conditions(), due_at, context)
-            {
+            if conditions > 0 && monitor::delays_conditions(section, &step_plan.conditions(), due_at, context) {
                 status.due_at = Some(due_at);
                 continue;
             }
@@ -206,7 +205,7 @@ fn is_phase_wanted(
 ) -> bool {
     let has_started = phase.steps.iter().any(|step| step.state != StepState::Waiting || step.attempt > 0);
     let Some(when) = plan.when.as_ref().filter(|_| !has_started && !section.suspended) else { return true };
-    if monitor::delays_conditions(section.monitors, &std::iter::once(when), phase.started_at, context) {
+    if monitor::delays_conditions(section, &std::iter::once(when), phase.started_at, context) {
         return false;
     }
     match when.evaluate(section.scope) {
@@ -451,8 +450,8 @@ fn find_blocker(phase: &PhaseStatus, context: &Context<'_>) -> Option<Blocker> {
     let awaited = awaited.into_iter().map(|step| describe(step, step::describe_unreachable_cluster(step, context)));
     awaited.min_by_key(|blocker| blocker.is_outage).or_else(|| Some(describe(ready.first()?, None))).or_else(|| {
         // The phase waits for its retry.
-        let failure = phase.failure.as_ref().filter(|failure| failure.reason == reason::CLUSTER_UNREACHABLE)?;
-        Some(Blocker { message: failure.message.clone(), is_outage: true })
+        let failure = phase.failure.as_ref()?;
+        Some(Blocker { message: failure.message.clone(), is_outage: failure.reason == reason::CLUSTER_UNREACHABLE })
     })
 }
 

@@ -149,7 +149,7 @@ fn advance_phases(
         && section.section == SectionKind::Cycle
         && cause.is_none()
         && section.failure.is_none()
-        && monitor::awaits_evaluation(plan, finished_at, context)
+        && monitor::awaits_evaluation(plan, &status.roles, finished_at, context)
     {
         return;
     }

@@ -4,7 +4,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{Context, backoff, objects, phase::explain};
+use super::{Context, backoff, clusters, objects, phase::explain};
 use soak_api::{
     names::reason,
     status::{Failure, MAX_TRACKED_OBJECTS, OutputValue, PreviousAttempt, StepState, StepStatus, TrackedObject},
@@ -384,7 +384,10 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
     };
     let has_node_clock = matches!(plan.action, Action::Pod(_)) && step.running_at.is_some() && !awaits_readiness;
     let tolerance = if has_node_clock { NODE_CLOCK_TOLERANCE } else { TimeDelta::zero() };
-    if !context.has_reached(from + limit.as_chrono() + tolerance) {
+    let deadline = from + limit.as_chrono() + tolerance;
+    if !context.has_reached(deadline)
+        || step.cluster.as_deref().is_some_and(|cluster| clusters::request_check(cluster, deadline, context))
+    {
         return;
     }
     let unreachable = describe_unreachable_cluster(step, context);

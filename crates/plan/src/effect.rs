@@ -50,6 +50,8 @@ pub enum Effect {
     AcquireMutex(String),
     /// Release the mutex with this name, if the run holds it.
     ReleaseMutex(String),
+    /// Check whether the cluster with this name responds.
+    CheckCluster(String),
     /// Evaluate the monitor with this name once. The engine needs its state at this time or later.
     EvaluateMonitor(String, DateTime<Utc>),
     StoreRecord,

@@ -177,6 +177,8 @@ pub struct ClusterObservation {
     pub message: String,
     pub version: Option<String>,
     pub latency_milliseconds: Option<i64>,
+    /// Time at which the latest check gave this result. Unset for the operator's cluster.
+    pub checked_at: Option<DateTime<Utc>>,
     /// ID of the cluster. Empty if it is unknown.
     pub cluster_id: String,
     /// Secret and key of the kubeconfig, such as `hub-a/kubeconfig`. Empty for the operator's cluster.

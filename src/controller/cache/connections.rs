@@ -71,6 +71,13 @@ impl Connections {
         state.leases = targets.iter().filter_map(lease).chain(tracked_objects.iter().filter_map(earlier)).collect();
     }
 
+    /// Requests a check of a cluster, after which the connection wakes the run.
+    pub fn request_check(&self, name: &str) {
+        if let Some(cluster) = self.0.lock().leases.get(name).and_then(RemoteLease::cluster) {
+            cluster.check_connection();
+        }
+    }
+
     /// Closes the connections.
     pub fn disconnect(&self) {
         *self.0.lock() = ConnectionState::default();

@@ -2,10 +2,11 @@
 
 use std::{
     collections::HashMap,
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant},
 };
 
+use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
 
 use super::{
@@ -18,6 +19,7 @@ use super::{
 use soak_actions::faults::{InjectionIdentity, MAX_DECISION_AGE, RecoveryWatch};
 use soak_api::{FailureInjection, failureinjection::JournalEntry, names::reason, status::is_same_cluster};
 use soak_net::{
+    clock,
     cluster::{Cluster, connections::RemoteLease, error::Class, object::SHORT_TIMEOUT_SECONDS},
     fair::may_take,
 };
@@ -28,13 +30,19 @@ use soak_plan::injection::{ActiveInjection, EntryObservation, TargetSearch, clai
 const LOST_WRITE_TTL: Duration = Duration::from_secs(SHORT_TIMEOUT_SECONDS as u64 + MAX_DECISION_AGE.as_secs());
 /// Interval of checks for the effect of such a write.
 const LOST_WRITE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Precision of the times in a status.
+const CLOCK_PRECISION: Duration = Duration::from_millis(1);
 
 #[derive(Default)]
 struct Inner {
     latest: Option<FailureInjection>,
     failed_tasks: FailedTasks<String>,
     writes_pending_until: HashMap<usize, Instant>,
+    /// Whether a revert may already have patched the target, by the index of the journal entry.
+    patched: HashMap<usize, Arc<AtomicBool>>,
     health: Option<RecoveryWatch>,
+    /// Latest time at which the operator had no credentials to check the recovery.
+    interrupted_at: Option<DateTime<Utc>>,
     /// Description of the injection that affected the recovery.
     overlapping_injection: Option<String>,
     /// Claims of the injection, set when it is allowed to start. The watch cache may still contain its status from
@@ -172,6 +180,29 @@ impl InjectionCache {
     /// Returns the time until which a request can still inject the fault of a journal entry.
     pub(super) fn pending_write_deadline(&self, index: usize) -> Instant {
         self.inner.lock().writes_pending_until.get(&index).copied().unwrap_or(self.created_at + LOST_WRITE_TTL)
+    }
+
+    /// Returns the value for [`FaultContext::has_patched`](soak_actions::faults::FaultContext::has_patched). If the revert started at
+    /// `started_at` in an earlier process, that process may have patched the target.
+    pub(super) fn has_patched(&self, index: usize, started_at: Option<DateTime<Utc>>) -> Arc<AtomicBool> {
+        let is_resumed = started_at.is_some_and(|at| at + CLOCK_PRECISION < clock::now() - self.created_at.elapsed());
+        self.inner.lock().patched.entry(index).or_insert_with(|| Arc::new(is_resumed.into())).clone()
+    }
+
+    /// Records that the operator can't check the recovery now.
+    pub(super) fn record_interruption(&self) {
+        self.inner.lock().interrupted_at = Some(clock::now());
+    }
+
+    pub(super) fn interrupted_at(&self) -> Option<DateTime<Utc>> {
+        self.inner.lock().interrupted_at
+    }
+
+    /// Returns whether the kubeconfig of the injection is missing, invalid or rejected.
+    pub(super) fn lacks_credentials(&self) -> bool {
+        let reasons =
+            [reason::UNAUTHORIZED, reason::SECRET_NOT_FOUND, reason::SECRET_INVALID, reason::PERMISSION_DENIED];
+        self.remote.lock().as_ref().is_some_and(|remote| reasons.contains(&remote.lease.health().reason.as_str()))
     }
 
     pub(super) fn take_health(&self) -> RecoveryWatch {

@@ -146,6 +146,9 @@ impl InjectionReconciler<'_> {
                     observations.overlapping_injection = self.cache.overlapping_injection(|| {
                         find_overlap(&self.injection, without_specs(&self.ctx.store.state()))
                     });
+                    if matches!(recovery, RecoveryState::Unauthorized { .. }) {
+                        self.cache.record_interruption();
+                    }
                     let has_changed = recovery != observations.recovery;
                     observations.recovery = recovery;
                     if has_changed {
@@ -195,6 +198,9 @@ impl InjectionReconciler<'_> {
         decided_at: Instant,
     ) -> bool {
         let (identity, journal, deadline) = (self.identity(), self.status().journal, self.status().deadline);
+        // If another client has ended the fault, that client has restored the values.
+        let revert_started_at =
+            self.status().revert_started_at.filter(|_| self.status().termination_reason != reason::TARGET_MODIFIED);
         // Regular checks must finish by the deadline. The last check starts at the deadline, so it has a separate timeout.
         let has_checked_fault = observations.has_checked_fault;
         let deadline = if has_checked_fault { Some(soak_net::clock::now() + LAST_CHECK_TIMEOUT) } else { deadline };
@@ -236,6 +242,9 @@ impl InjectionReconciler<'_> {
                 let context = FaultContext {
                     deadline: deadline.filter(|_| task != Task::Revert),
                     pending_until,
+                    has_patched: self
+                        .cache
+                        .has_patched(index, revert_started_at.filter(|_| entry.state == EntryState::Injected)),
                     ..self.fault_context(identity, plan, seed, decided_at, cluster)
                 };
                 match task {
@@ -311,6 +320,7 @@ impl InjectionReconciler<'_> {
             decided_at,
             deadline: None,
             pending_until: None,
+            has_patched: Arc::default(),
         }
     }
 
@@ -384,6 +394,8 @@ impl InjectionReconciler<'_> {
         let identity = self.identity();
         let cluster = match self.connect_cluster(&identity, false) {
             Ok(cluster) => cluster,
+            Err(message) if self.cache.lacks_credentials() => return RecoveryState::Unauthorized { message },
+            // The fault can be the reason why the cluster doesn't respond.
             Err(message) => return RecoveryState::Unhealthy { message },
         };
         let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);

@@ -262,7 +262,8 @@ impl InjectionReconciler<'_> {
             let decided_at = Instant::now();
             // The status has times in milliseconds. More precise times would look like a change.
             let now = clock::now().trunc_subsecs(3);
-            observations.interrupted_at = pods.interrupted_at().max(Some(now - self.ctx.started_at.elapsed()));
+            let started_at = Some(now - self.ctx.started_at.elapsed());
+            observations.interrupted_at = started_at.max(pods.interrupted_at()).max(self.cache.interrupted_at());
             let InjectionDecision { status, effects, wake_at } =
                 injection::decide(plan.as_ref(), &self.injection, &observations, now);
             self.cache.retain_tasks(&effects::task_names(&effects));
@@ -353,7 +354,8 @@ impl InjectionReconciler<'_> {
         }
         let by_time = wake_at.map(clock::until);
         let by_health =
-            matches!(observations.recovery, RecoveryState::Unhealthy { .. }).then_some(HEALTH_CHECK_INTERVAL);
+            matches!(observations.recovery, RecoveryState::Unhealthy { .. } | RecoveryState::Unauthorized { .. })
+                .then_some(HEALTH_CHECK_INTERVAL);
         match by_time.into_iter().chain(self.cache.next_retry()).chain(by_health).min() {
             None if finished => Action::AwaitChange,
             next => Action::Requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))),

@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeSet,
+    sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant},
 };
 
@@ -193,6 +194,8 @@ pub struct FaultContext<'a> {
     pub deadline: Option<DateTime<Utc>>,
     /// Time until which an earlier request without a response can still take effect.
     pub pending_until: Option<Instant>,
+    /// Whether a revert may already have patched the target. All attempts of the revert share this value.
+    pub has_patched: Arc<AtomicBool>,
 }
 
 impl FaultContext<'_> {

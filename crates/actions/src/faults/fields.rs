@@ -1,6 +1,9 @@
 //! Changes fields of an object and reverts them. Each patch applies only if the object has not changed since it was read.
 
-use std::hash::{BuildHasher, RandomState};
+use std::{
+    hash::{BuildHasher, RandomState},
+    sync::atomic::Ordering,
+};
 
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
@@ -246,22 +249,26 @@ fn changes_immutable_data(operations: &[Value], object: &Value) -> bool {
     object["immutable"] == true && operations.iter().any(is_data)
 }
 
-/// Returns the result of a revert after which nothing is left to patch. `unreverted` is the object before the first patch.
+/// Returns the result of a revert after which nothing is left to patch. `unreverted` is the object before the first patch of this
+/// attempt.
 fn classify_revert(
     entry: &JournalEntry,
     fields: &[FieldChange],
-    unreverted: &Value,
+    unreverted: Option<&Value>,
     object: &Value,
     has_patched: bool,
 ) -> EntryObservation {
+    let was_patched_earlier = has_patched && unreverted.is_none();
+    let unreverted = unreverted.unwrap_or(object);
     if let Some(FieldChange { path, .. }) = find_left_behind(fields, unreverted, object) {
         let message =
             format!("another client renamed or changed a list item of {path}; restore its previous value yourself");
         return EntryObservation::Irreversible { message };
     }
     let was_injected = entry.state == EntryState::Injected;
-    if was_injected && let Some(field) = fields.iter().find(|field| is_removed(field, unreverted)) {
-        // Another client or an earlier attempt can have removed the field.
+    // An earlier attempt has removed the fields that the fault added.
+    let mut expected = fields.iter().filter(|field| field.before.is_some() || !was_patched_earlier);
+    if was_injected && let Some(field) = expected.find(|field| is_removed(field, unreverted)) {
         let message = format!("{} of {} was already removed", field.path, entry.target.title());
         return EntryObservation::Ended { by_client: true, message };
     }
@@ -294,7 +301,7 @@ pub(super) async fn revert(
 ) -> EntryObservation {
     let mut last_error = String::from("the object changes too often");
     let mut rejected_version = None;
-    let mut has_patched = false;
+    let mut has_patched = ctx.has_patched.load(Ordering::Relaxed);
     // The operations can be as large as the object, so only the hash of the last accepted ones is kept.
     let (hasher, mut accepted_hash, mut unreverted) = (RandomState::new(), None, None);
     for attempt in 0..MAX_ATTEMPTS {
@@ -324,7 +331,7 @@ pub(super) async fn revert(
             {
                 return revert_failure(ctx, &entry.target, &failure).await;
             }
-            return classify_revert(entry, fields, unreverted.as_ref().unwrap_or(&object), &object, has_patched);
+            return classify_revert(entry, fields, unreverted.as_ref(), &object, has_patched);
         }
         // The object has not changed, so the API server rejects the previous values themselves.
         if rejected_version.as_ref() == Some(&object["metadata"]["resourceVersion"]) {
@@ -360,7 +367,9 @@ pub(super) async fn revert(
         let tests = field_tests.unwrap_or_else(|| version_test(&object));
         has_patched = true;
         // The next attempt reads the object again and confirms the revert.
-        match patch_if_unchanged(&target, &object, subresource, tests, operations).await {
+        let result = patch_if_unchanged(&target, &object, subresource, tests, operations).await;
+        ctx.has_patched.fetch_or(result.as_ref().err().is_none_or(|failure| failure.ambiguous), Ordering::Relaxed);
+        match result {
             Ok(()) if soak_api::test_switches::is_disabled("read-back") => {
                 return EntryObservation::Reverted { message: String::new() };
             }
@@ -382,7 +391,7 @@ mod tests {
     use std::{
         sync::{
             Arc,
-            atomic::{AtomicUsize, Ordering},
+            atomic::{AtomicBool, AtomicUsize},
         },
         time::{Duration, Instant},
     };
@@ -395,7 +404,8 @@ mod tests {
     use soak_api::failureinjection::ObjectRef;
     use soak_net::cluster::Cluster;
 
-    /// Injects or reverts a patch fault on an API server that `respond` implements. The status was confirmed some time ago.
+    /// Injects or reverts a patch fault on an API server that `respond` implements. The status was confirmed some time ago. A failed revert
+    /// is repeated once.
     async fn perform(
         fields: &[FieldChange],
         reverts: bool,
@@ -427,11 +437,18 @@ mod tests {
             decided_at: Instant::now().checked_sub(age).unwrap(),
             deadline: None,
             pending_until: None,
+            has_patched: Arc::default(),
         };
         let [api_version, kind, namespace, name, uid] = ["v1", "ConfigMap", namespace, "x", "u"].map(str::to_owned);
         let target = ObjectRef { api_version, kind, namespace, name, uid };
         let entry = JournalEntry { target, state, ..JournalEntry::default() };
-        if reverts { revert(&ctx, &entry, "", fields, &[]).await } else { inject(&ctx, &entry, "", fields).await }
+        if !reverts {
+            return inject(&ctx, &entry, "", fields).await;
+        }
+        match revert(&ctx, &entry, "", fields, &[]).await {
+            EntryObservation::Retrying { .. } => revert(&ctx, &entry, "", fields, &[]).await,
+            observation => observation,
+        }
     }
 
     fn mode() -> FieldChange {
@@ -529,6 +546,21 @@ mod tests {
             let seen = perform(&[mode()], true, Duration::ZERO, state, "n", move |_| Some(object.clone())).await;
             assert_eq!(seen, expected, "{data}");
         }
+    }
+
+    #[tokio::test]
+    async fn revert_whose_response_is_lost_is_not_attributed_to_other_client() {
+        let is_patched = AtomicBool::new(false);
+        let respond = move |request: &Request<Body>| {
+            if request.method() == http::Method::PATCH {
+                is_patched.store(true, Ordering::Relaxed);
+                return Some(json!({"kind": "Status", "status": "Failure", "code": 504, "reason": "Timeout"}));
+            }
+            Some(config_map(&json!({"mode": if is_patched.load(Ordering::Relaxed) { "good" } else { "bad" }})))
+        };
+        let added = FieldChange::new("/data/extra".into(), None, Some(json!("bad")));
+        let seen = perform(&[mode(), added], true, Duration::ZERO, EntryState::Injected, "n", respond).await;
+        assert_eq!(seen, EntryObservation::Reverted { message: String::new() });
     }
 
     /// The role bindings in the namespace are deleted with it, so every request is denied until the end of time.

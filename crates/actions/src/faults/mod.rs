@@ -397,6 +397,7 @@ mod tests {
             decided_at: Instant::now(),
             deadline: None,
             pending_until: None,
+            has_patched: Arc::default(),
         };
         tokio::time::timeout(Duration::from_secs(10), find_targets(&ctx)).await.expect("the search ends")
     }

@@ -123,11 +123,14 @@ pub async fn check_effect(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> 
 /// Returns whether the system has recovered.
 pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> RecoveryState {
     let Some(recovery) = ctx.plan.and_then(|plan| plan.recovery.as_ref()) else { return RecoveryState::Unknown };
-    // After an outage, the watch can have an old object. A failed request says nothing about the system.
+    // After an outage, or if another cluster hangs, the watch can still have the healthy object from before the fault.
+    let may_be_outdated = ctx.cluster.is_remote && watch.unhealthy_at.is_none()
+        || ctx.cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME);
     if let Some((resource, _)) = &recovery.object_condition
-        && ctx.cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME)
+        && may_be_outdated
         && let Err(failure) = async { resolve(ctx, resource).await?.refresh().await }.await
     {
+        ctx.cluster.check_connection();
         return RecoveryState::Unhealthy { message: failure.message };
     }
     let started_at = *watch.started_at.get_or_insert_with(clock::now);

@@ -91,7 +91,10 @@ fn describe(known: &str, status: &FailureInjectionStatus) -> String {
 fn failure_reason(status: &FailureInjectionStatus) -> Option<&str> {
     match (status.phase, status.reason.as_str()) {
         // A missing recovery, a remaining fault and a missing fault have different causes, so they have different reasons.
-        (InjectionPhase::Failed, reason @ (reason::NOT_RECOVERED | reason::LEFT_BEHIND)) => Some(reason),
+        (
+            InjectionPhase::Failed,
+            reason @ (reason::NOT_RECOVERED | reason::LEFT_BEHIND | reason::CLUSTER_UNREACHABLE),
+        ) => Some(reason),
         (InjectionPhase::Failed, _) => Some(reason::INJECTION_FAILED),
         (InjectionPhase::Skipped, _) if !status.failure_message.is_empty() => Some(reason::INJECTION_FAILED),
         (_, reason @ (reason::ABORTED | reason::DELETED | reason::HALTED | reason::TARGET_MODIFIED)) => Some(reason),

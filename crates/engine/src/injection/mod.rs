@@ -46,6 +46,8 @@ const EFFECT_CHECK_INTERVAL: TimeDelta = TimeDelta::milliseconds(500);
 const REVERT_FAILURE_TIME: TimeDelta = TimeDelta::minutes(1);
 /// Time that the operator tries to revert a fault on a cluster after its credentials changed to another cluster.
 const REPLACED_CLUSTER_TIMEOUT: TimeDelta = TimeDelta::minutes(15);
+/// Time after `recovery.timeout` for which the operator waits for valid credentials.
+const CREDENTIALS_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
 /// Interval in which a pending injection checks whether its step has become active.
 const STEP_CHECK_INTERVAL: TimeDelta = TimeDelta::milliseconds(500);
 
@@ -606,7 +608,11 @@ impl InjectionMachine<'_> {
             RecoveryState::Healthy { at, unhealthy_at } if unhealthy_at.is_none_or(|at| at < deadline) => {
                 return self.finish_reverted(Some(*at));
             }
-            RecoveryState::Unhealthy { message } => message.clone(),
+            RecoveryState::Unauthorized { message } if self.now >= deadline + CREDENTIALS_TIMEOUT => {
+                let message = format!("The fault has ended, but the operator could not check the recovery: {message}");
+                return self.finish(InjectionPhase::Failed, reason::CLUSTER_UNREACHABLE, &message);
+            }
+            RecoveryState::Unhealthy { message } | RecoveryState::Unauthorized { message } => message.clone(),
             // The latest message remains until the next check.
             _ if self.status.reason == reason::RECOVERING => self.status.message.clone(),
             _ => String::new(),
@@ -616,7 +622,9 @@ impl InjectionMachine<'_> {
         // After a late effect, the checks need some seconds to confirm that the system stays healthy.
         let checks_started_at = self.status.reverted_at.filter(|_| self.has_waited_for_effect());
         let latest = checks_started_at.map_or(latest, |at| latest.max(at + completion::MAX_CHECK_GAP));
-        if self.has_reached(latest) && self.observations.recovery != RecoveryState::Unknown {
+        let is_known =
+            matches!(self.observations.recovery, RecoveryState::Healthy { .. } | RecoveryState::Unhealthy { .. });
+        if self.has_reached(latest) && is_known {
             let cause = if detail.is_empty() { String::new() } else { format!(": {detail}") };
             let message = format!(
                 "The fault has ended, but the system was not healthy within {timeout}{cause}{}",

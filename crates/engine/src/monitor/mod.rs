@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 use serde_json::{Value, json};
 
-use super::{Context, clusters, faults, run};
+use super::{Context, clusters, faults, phase::SectionContext, run};
 use soak_analysis::{Bucket, Series};
 use soak_api::{
     ConditionStatus, SoakRun,
@@ -470,26 +470,32 @@ pub(super) fn resolve_all(status: &mut SoakRunStatus, context: &mut Context<'_>)
 
 /// Returns whether a cycle whose phases finished at `finished_at` must wait for a monitor that affects the verdict. Such a monitor
 /// needs an evaluation since the operator started. If it watches objects, it must also have read them after the last step.
-pub(super) fn awaits_evaluation(plan: &Plan, finished_at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
+pub(super) fn awaits_evaluation(
+    plan: &Plan,
+    roles: &BTreeMap<String, String>,
+    finished_at: DateTime<Utc>,
+    context: &mut Context<'_>,
+) -> bool {
     let is_awaited = |monitor: &&MonitorPlan| can_fail_cycle(monitor) || monitor.is_checked && monitor.is_watching();
-    awaits_any(plan.monitors.iter().filter(is_awaited), finished_at, context)
+    awaits_any(plan.monitors.iter().filter(is_awaited), roles, finished_at, context)
 }
 
 /// Returns whether conditions must wait for a monitor of objects that has not been evaluated since `due_at`.
 pub(super) fn delays_conditions<'a>(
-    monitors: &[MonitorPlan],
+    SectionContext { monitors, roles, .. }: &SectionContext<'_>,
     conditions: &(impl Iterator<Item = &'a Condition> + Clone),
     due_at: DateTime<Utc>,
     context: &mut Context<'_>,
 ) -> bool {
     let is_awaited =
         |it: &&MonitorPlan| it.is_watching() && conditions.clone().any(|condition| it.is_read_by(condition));
-    awaits_any(monitors.iter().filter(is_awaited), due_at, context)
+    awaits_any(monitors.iter().filter(is_awaited), roles, due_at, context)
 }
 
 /// Returns whether one of the monitors lacks an evaluation, and [`EVALUATION_TIMEOUT`] has not passed since `since`.
 fn awaits_any<'a>(
     monitors: impl Iterator<Item = &'a MonitorPlan>,
+    roles: &BTreeMap<String, String>,
     since: DateTime<Utc>,
     context: &mut Context<'_>,
 ) -> bool {
@@ -499,10 +505,23 @@ fn awaits_any<'a>(
     for monitor in monitors {
         let is_outdated = context.outdated_until().is_some_and(|until| !context.has_reached(until));
         let is_new = !context.observations.monitors.contains_key(&monitor.name);
-        is_missing |=
-            monitor.is_watching() && request_evaluation(&monitor.name, due_at, context) || is_outdated || is_new;
+        is_missing |= monitor.is_watching() && may_be_behind(monitor, roles, due_at, context) || is_outdated || is_new;
     }
     is_missing && !context.has_reached(since + EVALUATION_TIMEOUT)
+}
+
+/// Returns whether a monitor may not have seen the state that its objects had at `at`. On another cluster, the evaluation must follow a
+/// check of that cluster.
+fn may_be_behind(
+    monitor: &MonitorPlan,
+    roles: &BTreeMap<String, String>,
+    at: DateTime<Utc>,
+    context: &mut Context<'_>,
+) -> bool {
+    let cluster = resolve_cluster(monitor, roles).unwrap_or_default();
+    let checked_at = context.observations.clusters.get(&cluster).and_then(|it| it.checked_at);
+    clusters::request_check(&cluster, at, context)
+        || request_evaluation(&monitor.name, checked_at.map_or(at, |checked| at.max(checked.min(context.now))), context)
 }
 
 /// Requests an evaluation of a monitor, unless one has started since `at`. Returns whether it has requested one.

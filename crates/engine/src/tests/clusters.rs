@@ -447,6 +447,31 @@ fn rejected_credentials_fail_started_step() {
     world.check_failure(&format!("{}: {cause}", reason::CLUSTER_UNREACHABLE));
 }
 
+#[test]
+fn timeout_on_cluster_that_hangs_is_not_blamed_on_system() {
+    for (check, expected) in [(reachable(), reason::TIMEOUT), (unreachable(), reason::CLUSTER_UNREACHABLE)] {
+        let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "x"});
+        let wait = json!({"cluster": "far", "objectRef": object, "successCondition": "object != null"});
+        let mut world = World::new(json!({
+            "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
+            "phases": [{"name": "work", "steps": [{"name": "wait", "timeout": "5s", "wait": wait}]}],
+        }));
+        world.clusters.insert("far".into(), ClusterObservation { checked_at: Some(world.now), ..reachable() });
+        while world.status().current_section.is_none() {
+            world.reconcile_until_crash(1);
+        }
+        world
+            .step_observations
+            .insert(world.live_step(), StepObservation::Running { since: None, message: String::new() });
+        world.settle();
+        world.advance_seconds(6);
+        assert!(world.next_decision().effects.contains(&Effect::CheckCluster("far".into())));
+        world.clusters.insert("far".into(), ClusterObservation { checked_at: Some(world.now), ..check });
+        let message = world.run_for(HOUR).message;
+        assert!(message.contains(&format!("{expected}: work: step wait: had not finished after 5s")), "{message}");
+    }
+}
+
 fn behavior() -> impl Strategy<Value = Behavior> {
     prop_oneof![
         5 => Just(SUCCEEDS),

@@ -8,6 +8,8 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
 };
 
+use chrono::{DateTime, Utc};
+
 use super::{
     Cluster, OnWatchFailure, RunRef, Wake, WakeupKind,
     client::Account,
@@ -43,6 +45,8 @@ pub struct ConnectionHealth {
     pub version: Option<String>,
     /// Latency of the last response.
     pub latency_milliseconds: Option<i64>,
+    /// Time at which the latest check of the API server gave this result.
+    pub checked_at: Option<DateTime<Utc>>,
 }
 
 /// State that the task of a connection shares with the runs.

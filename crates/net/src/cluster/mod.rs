@@ -142,7 +142,7 @@ impl Cluster {
         Err(failure)
     }
 
-    /// Requests a check of the connection after a failed request.
+    /// Requests a check of the connection, for example after a failed request.
     pub fn check_connection(&self) {
         self.check_request.notify_one();
     }

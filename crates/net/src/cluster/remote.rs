@@ -27,6 +27,7 @@ use super::{
     watch_loop::{WatchSelector, watch_objects},
 };
 use crate::{
+    clock,
     fair::{self, FairPermit, FairSemaphore},
     request::Networks,
 };
@@ -36,7 +37,7 @@ use soak_api::{names::reason, status::is_same_cluster, text};
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval between checks of an unreachable API server.
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
-/// Minimum interval between checks that failed requests cause.
+/// Minimum interval between requested checks.
 const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum duration of a check.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -128,7 +129,7 @@ impl ConnectionTask {
         let _follower = AbortOnDrop(self.watch_secret(client, sender));
         let check = Arc::new(Notify::new());
         let mut connected: Option<Connection> = None;
-        let mut failed_checks = 0;
+        let (mut failed_checks, mut is_requested) = (0, false);
         loop {
             let observation = secret.borrow_and_update().clone();
             connected = match self.connect(observation, connected.take()).await {
@@ -158,17 +159,22 @@ impl ConnectionTask {
                     failed_checks = if health.is_reachable { 0 } else { failed_checks + 1 };
                     let is_reachable = health.is_reachable;
                     if is_reachable || failed_checks >= FAILURE_THRESHOLD || !lock(&self.state).health.is_reachable {
-                        self.update_health(health);
+                        self.update_health(ConnectionHealth { checked_at: Some(clock::now()), ..health });
+                    }
+                    if is_reachable && is_requested {
+                        self.wake_runs();
                     }
                     if is_reachable { CHECK_INTERVAL } else { RETRY_INTERVAL }
                 }
             };
+            // A request stays open until the server has responded.
+            is_requested &= failed_checks > 0;
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
                 // The watch of the Secret owns the sender and exists as long as this loop.
                 _ = secret.changed() => {}
                 // Each watch of a tenant can request a check.
-                () = async { tokio::time::sleep(MIN_CHECK_INTERVAL).await; check.notified().await } => {}
+                () = async { tokio::time::sleep(MIN_CHECK_INTERVAL).await; check.notified().await } => is_requested = true,
             }
         }
     }
@@ -262,8 +268,12 @@ impl ConnectionTask {
             cluster.pods.ensure_watch();
         }
         state.cluster = Some(cluster);
-        let users = state.runs();
         drop(state);
+        self.wake_runs();
+    }
+
+    fn wake_runs(&self) {
+        let users = lock(&self.state).runs();
         for run in &users {
             (self.wake)(run);
         }
@@ -279,6 +289,7 @@ impl ConnectionTask {
                 message: String::new(),
                 version: Some(text::cut(&info.git_version, MAX_VERSION)),
                 latency_milliseconds: i64::try_from(began.elapsed().as_millis()).ok(),
+                checked_at: None,
             },
             Ok(Err(kube::Error::Api(status))) if status.code == 401 => unhealthy(
                 reason::UNAUTHORIZED,
@@ -306,12 +317,9 @@ impl ConnectionTask {
             != (health.is_reachable, &health.reason, &health.message);
         let version = health.version.clone().or(state.health.version.take());
         state.health = ConnectionHealth { version, ..health };
-        let users = state.runs();
         drop(state);
         if has_changed {
-            for run in &users {
-                (self.wake)(run);
-            }
+            self.wake_runs();
         }
     }
 }
@@ -335,13 +343,7 @@ pub(super) fn connecting_health() -> ConnectionHealth {
 }
 
 fn unhealthy(reason: &str, message: &str) -> ConnectionHealth {
-    ConnectionHealth {
-        is_reachable: false,
-        reason: reason.into(),
-        message: message.into(),
-        version: None,
-        latency_milliseconds: None,
-    }
+    ConnectionHealth { reason: reason.into(), message: message.into(), ..ConnectionHealth::default() }
 }
 
 #[cfg(test)]

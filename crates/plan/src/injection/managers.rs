@@ -43,7 +43,7 @@ pub fn restore_operations(lost: &[Value], object: &Value) -> Vec<Value> {
     operations
 }
 
-/// Returns whether an entry of `managedFields` comes from a fault or its revert.
+/// Returns whether an entry of `managedFields` comes from a fault, a revert or a step.
 pub fn is_own(entry: &Value) -> bool {
     entry["manager"] == RUN_FIELD_MANAGER && entry["operation"] == "Update"
 }

@@ -144,6 +144,10 @@ pub enum RecoveryState {
     Unhealthy {
         message: String,
     },
+    /// The operator has no valid credentials for the cluster, which says nothing about the system.
+    Unauthorized {
+        message: String,
+    },
 }
 
 /// Cluster state that the controller passes to the engine for an injection.
@@ -162,7 +166,7 @@ pub struct InjectionObservations {
     /// Time at which the condition in `spec.effect` was true.
     pub effect_observed_at: Option<DateTime<Utc>>,
     pub recovery: RecoveryState,
-    /// Latest time at which the operator was not running or could not watch its cluster.
+    /// Latest time at which the operator was not running, could not watch its cluster, or had no credentials to check the recovery.
     pub interrupted_at: Option<DateTime<Utc>>,
     /// Description of another injection whose fault affected a target during the recovery, see [`find_overlap`](super::find_overlap).
     pub overlapping_injection: Option<String>,

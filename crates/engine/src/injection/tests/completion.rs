@@ -389,6 +389,19 @@ fn revert_that_downtime_of_operator_delays_is_not_measured() {
 }
 
 #[test]
+fn rejected_credentials_do_not_count_against_recovery() {
+    let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
+    world.healthy = false;
+    world.settle_after(TimeDelta::seconds(10));
+    let recovery = soak_plan::injection::RecoveryState::Unauthorized { message: "expired".into() };
+    let observations = InjectionObservations { recovery, ..InjectionObservations::default() };
+    for (minutes, expected) in [(2, reason::RECOVERING), (4, reason::CLUSTER_UNREACHABLE)] {
+        world.now += TimeDelta::minutes(minutes);
+        assert_eq!(world.decide(&observations).status.reason, expected);
+    }
+}
+
+#[test]
 fn effect_is_checked_once_after_downtime_of_operator() {
     let mut world = World::new(&json!({"duration": "10s", "effect": recovery()})).in_phase(InjectionPhase::Injected);
     world.advance_time(TimeDelta::minutes(10));

@@ -118,6 +118,36 @@ fn alert_fires_after_condition_was_true_for_duration() {
     assert_eq!(world.alert_status().summary, "0 firing, 1 in total");
 }
 
+/// The watch of a cluster that hangs keeps a healthy object.
+#[test]
+fn cycle_waits_until_cluster_of_monitor_responds() {
+    let mut world = start(json!({
+        "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
+        "monitors": [{
+            "name": "m", "cluster": "far", "resource": {"apiVersion": "v1", "kind": "ConfigMap", "name": "q"},
+            "alerts": [{"name": "High", "when": "value > 10.0", "policy": "FailCycle"}],
+        }],
+    }));
+    let check = |world: &mut World, seconds| {
+        let cluster =
+            soak_plan::ClusterObservation { reachable: true, checked_at: Some(at(seconds)), ..Default::default() };
+        world.clusters.insert("far".into(), cluster);
+    };
+    let evaluate = |world: &mut World, seconds, value| {
+        world.monitors.values_mut().for_each(|monitor| monitor.read_at = Some(at(seconds)));
+        world.evaluate_subjects(seconds, 0, &[("far/q", value)]);
+    };
+    check(&mut world, 3_595);
+    evaluate(&mut world, 3_595, 1.0);
+    evaluate(&mut world, 3_600, 1.0);
+    assert!(world.next_decision().effects.contains(&Effect::CheckCluster("far".into())));
+    check(&mut world, 3_604);
+    world.now = at(3_604);
+    assert!(world.next_decision().effects.contains(&Effect::EvaluateMonitor("m".into(), at(3_604))));
+    evaluate(&mut world, 3_604, 11.0);
+    assert_eq!(world.status().cycles.failed, 1);
+}
+
 /// The duration of a condition is measured separately for each cluster.
 #[test]
 fn monitor_of_role_evaluates_other_cluster_after_swap() {
