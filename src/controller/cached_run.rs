@@ -20,10 +20,10 @@ use super::{
 };
 use soak_api::{
     SoakRun, SoakSchedule, limits,
-    names::{FINALIZER, reason},
+    names::FINALIZER,
     status::{RunPhase, SoakRunStatus},
 };
-use soak_engine::schedule::RunObservation;
+use soak_engine::{baseline::History, schedule::RunObservation};
 use soak_plan::template;
 
 /// Metadata that the operator reads. Managed fields alone can be longer than the rest of the object.
@@ -81,11 +81,9 @@ pub struct CachedRun {
 /// Data of a run that its schedule needs.
 #[derive(Clone, Debug)]
 struct ScheduledRun {
-    name: String,
-    uid: String,
     scheduled_at: Option<DateTime<Utc>>,
     finished_at: Option<DateTime<Utc>>,
-    is_first_baseline: bool,
+    history: History,
     aborting: bool,
 }
 
@@ -119,8 +117,8 @@ impl From<Received> for CachedRun {
     fn from(Received { metadata, spec, status }: Received) -> Self {
         let fields = status.read_fields();
         let phase = RunPhase::deserialize(&fields.phase).unwrap_or_default();
-        let schedule = ScheduledRun::of(&metadata, &spec, &fields).map(Box::new);
         let owner = metadata.controller::<SoakSchedule>().map(|schedule| vec![schedule.clone()]);
+        let schedule = owner.is_some().then(|| Box::new(ScheduledRun::of(&metadata, &spec, &fields, phase)));
         let mut metadata = ObjectMeta::from(metadata);
         metadata.owner_references = owner.or(metadata.owner_references);
         Self { metadata, spec: spec.0, status: status.0, content: Content::Cached, phase, schedule }
@@ -128,23 +126,21 @@ impl From<Received> for CachedRun {
 }
 
 impl ScheduledRun {
-    fn of(metadata: &ReadMetadata, spec: &RawJson, status: &SelectedFields) -> Option<Self> {
-        let owner = metadata.controller::<SoakSchedule>()?;
-        Some(Self {
-            name: owner.name.clone(),
-            uid: owner.uid.clone(),
+    fn of(metadata: &ReadMetadata, spec: &RawJson, status: &SelectedFields, phase: RunPhase) -> Self {
+        Self {
             scheduled_at: metadata.annotations.scheduled_at.as_ref().and_then(|at| at.parse().ok()),
             finished_at: status.finished_at.as_str().and_then(|at| at.parse().ok()),
-            is_first_baseline: status.reason == reason::NO_BASELINE,
+            history: History::of(phase, status.reason.as_str().unwrap_or_default()),
             aborting: spec.read_fields().abort == true,
-        })
+        }
     }
 }
 
 impl CachedRun {
     /// Returns the name and the UID of the schedule that controls the run.
     pub fn schedule(&self) -> Option<(&str, &str)> {
-        self.schedule.as_ref().map(|it| (it.name.as_str(), it.uid.as_str()))
+        let owner = self.schedule.as_ref().and(self.metadata.owner_references.as_ref())?.first()?;
+        Some((&owner.name, &owner.uid))
     }
 
     /// Returns the observation for the schedule of the run, or `None` if the run has no schedule.
@@ -158,7 +154,7 @@ impl CachedRun {
             created_at: created.and_then(|at| DateTime::from_timestamp(at.0.as_second(), 0)).unwrap_or_default(),
             finished_at: schedule.finished_at,
             scheduled_at: schedule.scheduled_at,
-            is_first_baseline: schedule.is_first_baseline,
+            history: schedule.history,
             aborting: schedule.aborting,
             deleting: self.metadata.deletion_timestamp.is_some(),
         })

@@ -14,7 +14,28 @@ use soak_plan::Plan;
 
 /// Returns whether `baseline.lastRuns` selects a run. The first run of a schedule can't succeed, because it has no baseline itself.
 pub fn is_candidate(status: &SoakRunStatus) -> bool {
-    status.phase == RunPhase::Succeeded || (status.phase.is_final() && status.reason == reason::NO_BASELINE)
+    History::of(status.phase, &status.reason) == History::Successful
+}
+
+/// Group of a schedule's finished runs. Each group has its own limit, so that other runs don't displace the baseline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum History {
+    /// Runs that have succeeded, or have started a baseline.
+    Successful,
+    /// Successful dry runs. They have measured nothing.
+    DryRuns,
+    Failed,
+}
+
+impl History {
+    /// Returns the group of a run with this run phase and reason.
+    pub fn of(phase: RunPhase, reason: &str) -> Self {
+        match (phase, reason) {
+            (RunPhase::Succeeded, reason::DRY_RUN_SUCCEEDED) => Self::DryRuns,
+            (RunPhase::Succeeded, _) | (RunPhase::Inconclusive, reason::NO_BASELINE) => Self::Successful,
+            _ => Self::Failed,
+        }
+    }
 }
 
 /// Returns whether later runs of a schedule can need a run as their baseline. Only the history limit of the schedule deletes such a run.
@@ -45,13 +66,19 @@ pub fn add(
             "run {name} is not comparable, because {difference}; to allow this, add {kinds:?} to criteria.baseline.ignore"
         ));
     }
+    let uses_last_runs = plan.criteria.baseline.as_ref().is_none_or(|baseline| baseline.last_runs.is_some());
     let compared = plan.criteria.checks.iter().filter(|check| check.statistic == Statistic::Change);
     for metric in compared.map(|check| &check.metric.name).collect::<BTreeSet<_>>() {
         let checked = earlier.checks.iter().map(|it| &it.evidence).filter(|it| it.metric == *metric);
         let summarized = earlier.metrics.iter().filter(|it| it.name == *metric).map(|it| (it.mean, it.count));
-        if let Some(mean) = checked.filter_map(|it| Some((it.mean?, it.samples))).chain(summarized).next() {
+        let mut accepted = checked.clone().filter(|it| it.accepted && it.statistic == Some(Statistic::Change));
+        // An accepted regression must not become the baseline, so such a run supplies the mean with which it was compared.
+        let change = accepted.find_map(|it| it.value).filter(|_| uses_last_runs).unwrap_or(0.0);
+        let means = checked.filter_map(|it| Some((it.mean?, it.samples))).chain(summarized);
+        let mut means = means.map(|(mean, count)| (mean / (1.0 + change * mean.signum()), count));
+        if let Some(mean) = means.find(|(mean, _)| mean.is_finite()) {
             data.means.entry(metric.clone()).or_default().push(mean);
-        } else if plan.criteria.baseline.as_ref().is_some_and(|baseline| baseline.last_runs.is_none()) {
+        } else if !uses_last_runs {
             return Err(format!("run {name} has not measured {metric}"));
         }
     }

@@ -12,6 +12,7 @@ mod tests;
 use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 
 use super::{Decision, set_condition};
+use crate::baseline::History;
 use soak_api::{
     ConditionStatus, SoakSchedule, SoakScheduleStatus, condition,
     names::{condition_type, event, reason},
@@ -36,8 +37,8 @@ pub struct RunObservation {
     pub finished_at: Option<DateTime<Utc>>,
     /// Scheduled time for which the run was created. `None` if a user triggered it.
     pub scheduled_at: Option<DateTime<Utc>>,
-    /// Whether the run has ended with the reason `NoBaseline`, so that later runs are compared with it.
-    pub is_first_baseline: bool,
+    /// Group to which the run belongs once it has finished.
+    pub history: History,
     pub aborting: bool,
     pub deleting: bool,
 }

@@ -3,6 +3,7 @@
 use chrono::{DateTime, SecondsFormat, Utc};
 
 use super::{MAX_CLOCK_SKEW, RunObservation, ScheduleEffect, ScheduleMachine};
+use crate::baseline::History;
 use soak_api::{
     names::event,
     soakschedule::{ActiveRun, ConcurrencyPolicy, FinishedRun, MAX_ACTIVE},
@@ -61,10 +62,10 @@ impl ScheduleMachine<'_> {
         let is_replaced = run.phase == RunPhase::Aborted
             && self.schedule.spec.concurrency_policy == ConcurrencyPolicy::Replace
             && self.status.pending_run.is_some();
-        if is_successful {
+        if is_successful && run.history != History::DryRuns {
             self.status.consecutive_failures = 0;
             self.status.last_successful_time = self.status.last_successful_time.max(run.finished_at);
-        } else if !is_replaced {
+        } else if !is_successful && !is_replaced {
             self.status.consecutive_failures = self.status.consecutive_failures.saturating_add(1);
         }
         self.status.last_run =
@@ -73,21 +74,21 @@ impl ScheduleMachine<'_> {
         self.emit_event(type_, event::RUN_ENDED, format!("Run {} finished: {}", run.name, run.phase.as_str()));
     }
 
-    /// Requests the deletion of the oldest finished runs. Successful and other runs have separate limits. Failed runs must not
-    /// displace the first baseline, because their regression would become the next one. The run in `baseline.run` is never deleted.
+    /// Requests the deletion of the oldest finished runs. The run in `baseline.run` is never deleted.
     pub(super) fn delete_old_runs(&mut self) {
         let spec = &self.schedule.spec;
         let baseline = &spec.run_template.spec["criteria"]["baseline"]["run"];
-        for (succeeded, limit) in [(true, spec.successful_runs_history_limit), (false, spec.failed_runs_history_limit)]
-        {
+        for (history, limit) in [
+            (History::Successful, spec.successful_runs_history_limit),
+            (History::DryRuns, spec.successful_runs_history_limit),
+            (History::Failed, spec.failed_runs_history_limit),
+        ] {
             let finished = self
                 .observation
                 .runs
                 .iter()
                 .filter(|run| run.phase.is_final() && !run.deleting && *baseline != run.name);
-            let mut matching: Vec<&RunObservation> = finished
-                .filter(|run| (run.phase == RunPhase::Succeeded || run.is_first_baseline) == succeeded)
-                .collect();
+            let mut matching: Vec<&RunObservation> = finished.filter(|run| run.history == history).collect();
             matching.sort_by_key(|run| std::cmp::Reverse(sort_key(run)));
             for run in matching.into_iter().skip(usize::try_from(limit).unwrap_or(usize::MAX)) {
                 self.effects.push(ScheduleEffect::Delete { name: run.name.clone(), uid: run.uid.clone() });

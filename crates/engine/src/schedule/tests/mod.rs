@@ -113,7 +113,7 @@ impl World {
             created_at: self.now,
             finished_at: None,
             scheduled_at,
-            is_first_baseline: false,
+            history: History::Failed,
             aborting: false,
             deleting: false,
         });
@@ -149,9 +149,13 @@ impl World {
     }
 
     fn finish_run(&mut self, name: &str, phase: RunPhase) {
+        self.finish_with_reason(name, phase, "");
+    }
+
+    fn finish_with_reason(&mut self, name: &str, phase: RunPhase, reason: &str) {
         let now = self.now;
         let run = self.run(name);
-        (run.phase, run.finished_at) = (phase, Some(now));
+        (run.phase, run.finished_at, run.history) = (phase, Some(now), History::of(phase, reason));
         self.reconcile();
     }
 
