@@ -127,11 +127,13 @@ fn evaluate_response(ctx: &StepContext<'_>, response: &Arc<Value>) -> StepResult
     let body = if body.is_empty() { String::new() } else { format!("; body: {body}") };
     let error = response["error"].as_str().map_or_else(String::new, |error| format!("; {error}"));
     let message = format!("status {status}: {problem}{error}{body}");
-    if status >= 500 || status == 429 {
+    let result = if status >= 500 || status == 429 {
         StepResult::transient(reason::UNEXPECTED_RESPONSE, message)
     } else {
         StepResult::failed(reason::UNEXPECTED_RESPONSE, message)
-    }
+    };
+    // Checks must also see the bad responses.
+    StepResult { outputs: outputs::evaluate(ctx, &scope).flatten().collect(), ..result }
 }
 
 #[cfg(test)]
@@ -175,6 +177,17 @@ mod tests {
             "{observation:?}"
         );
         assert_eq!(requests, ["POST /api/v1/namespaces/n/services/shop:8080/proxy/orders/2"]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unexpected_response_has_outputs() {
+        let outputs =
+            json!([{"name": "ok", "value": "response.status == 200"}, {"name": "id", "value": "response.json.id"}]);
+        let step = json!({"http": {"service": {"name": "shop", "port": 80}}, "outputs": outputs});
+        let act = async |ctx: &StepContext<'_>| crate::steps::begin(ctx).await.observation;
+        let observation = with_step(step, |_, _| Some(json!({"code": 500})), act).await;
+        let StepObservation::Finished(result) = observation else { panic!("{observation:?}") };
+        assert_eq!((json!(result.outputs), result.failure.is_some()), (json!({"ok": false}), true));
     }
 
     #[tokio::test(start_paused = true)]

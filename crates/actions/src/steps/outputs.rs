@@ -58,18 +58,22 @@ pub(super) fn finish_with(ctx: &StepContext<'_>, variable: &str, value: impl Int
 
 /// Evaluates the step's `outputs`, and returns the result of the successful attempt. If an output can't be evaluated, the attempt fails.
 pub(super) fn finish(ctx: &StepContext<'_>, scope: &Scope) -> StepResult {
-    if ctx.step.outputs.is_empty() {
-        return StepResult::succeeded();
+    match evaluate(ctx, scope).collect() {
+        Ok(outputs) => StepResult { outputs, ..StepResult::default() },
+        Err(problem) => StepResult::failed(reason::INVALID_OUTPUT, problem),
     }
-    let mut outputs = BTreeMap::new();
-    for (name, expression) in &ctx.step.outputs {
-        let value = expression.evaluate(scope).map_err(|error| error.to_string());
-        match value.and_then(|value| to_output_value(&value).map_err(|problem| format!("it {problem}"))) {
-            Ok(value) => outputs.insert(name.clone(), value),
-            Err(problem) => return StepResult::failed(reason::INVALID_OUTPUT, format!("output {name}: {problem}")),
-        };
-    }
-    StepResult { outputs, ..StepResult::default() }
+}
+
+/// Returns each of the step's `outputs` with its name, or why it can't be evaluated.
+pub(super) fn evaluate(
+    ctx: &StepContext<'_>,
+    scope: &Scope,
+) -> impl Iterator<Item = Result<(String, OutputValue), String>> {
+    ctx.step.outputs.iter().map(|(name, expression)| {
+        let value = expression.evaluate(scope).map_err(|error| format!("output {name}: {error}"))?;
+        let value = to_output_value(&value).map_err(|problem| format!("output {name}: it {problem}"))?;
+        Ok((name.clone(), value))
+    })
 }
 
 fn check_name(name: &str) -> Result<(), String> {

@@ -81,7 +81,12 @@ impl CheckSamples {
             // A cycle with only one of the two values would distort the ratio.
             (Some(values), Some(Some(divisors))) if values.is_empty() || divisors.is_empty() => {}
             (Some(values), Some(Some(divisors))) => {
-                self.values.record(at, &Sketch::of(values.sum()));
+                let factor = match (check.metric.unit, check.per.as_ref().map(|per| per.unit)) {
+                    ("s", Some("ms")) => 1_000.0,
+                    ("ms", Some("s")) => 0.001,
+                    _ => 1.0,
+                };
+                self.values.record(at, &Sketch::of(values.sum() * factor));
                 self.divisors.record(at, &Sketch::of(divisors.sum()));
             }
         }
@@ -139,6 +144,10 @@ fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> O
                     }
                     // The slowest recoveries must not drop out of the samples.
                     None if name == InjectStep::TIME_TO_RECOVER => all.merge(&read_missing_recovery(step)?),
+                    // Nothing else counts a tolerated failure, so the check would see only the good samples.
+                    None if step.state == StepState::Failed && cycle.outcome == Some(Outcome::Succeeded) => {
+                        return None;
+                    }
                     None => {}
                 }
             }

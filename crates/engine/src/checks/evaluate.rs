@@ -217,7 +217,9 @@ impl Evaluation<'_> {
                 MetricSource::Output { name, .. } if name == InjectStep::TIME_TO_RECOVER => {
                     "the phase ended before the recovery"
                 }
-                _ => "the output was lost, or was not a finite number or a histogram",
+                _ => {
+                    "the step failed or was killed before it returned the output, or the output was not a finite number or a histogram"
+                }
             };
             return Some(format!("; in {unusable} of the cycles, {cause}"));
         };

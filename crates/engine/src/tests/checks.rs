@@ -244,6 +244,29 @@ fn first_run_of_schedule_becomes_baseline() {
 }
 
 #[test]
+fn accepted_regression_does_not_become_baseline() {
+    let accept = json!({"reason": "slow cache", "until": "2099-01-01", "max": "30%"});
+    let change = check(json!({"statistic": "Change", "max": "10%", "accept": accept}));
+    let criteria = merge(change, json!({"baseline": {"lastRuns": 1}}));
+    let mut data = BaselineData::default();
+    for (level, phase) in [(100, RunPhase::Inconclusive), (120, RunPhase::Succeeded), (150, RunPhase::Failed)] {
+        let mut world = World::new(spec(12, criteria.clone()));
+        let plan = world.plan().clone();
+        world.validation = Some(Validation::AcceptedWithBaseline(Box::new(std::mem::take(&mut data))));
+        let status = execute_with(world, |cycle, _| returning(json!({"x": level + cycle % 2})));
+        expect(&status, phase, "Change of");
+        let summary = SummaryRecord { checks: status.check_results().to_vec(), ..SummaryRecord::default() };
+        baseline::add(&plan, &Environment::default(), &summary, &mut data).unwrap();
+    }
+}
+
+#[test]
+fn dry_run_is_not_baseline() {
+    let status = World::new(merge(spec(1, json!({})), json!({"dryRun": true}))).run_for(HOUR);
+    assert!(status.phase == RunPhase::Succeeded && !baseline::is_candidate(&status));
+}
+
+#[test]
 fn incomparable_baseline_is_rejected_with_reason() {
     let before = json!({
         "kubernetesVersion": "v1.36.1", "operatorVersion": "", "specDigest": "a", "specGeneration": 1,
@@ -565,7 +588,24 @@ fn lost_output_of_killed_step_prevents_success() {
     let world = World::new(spec(3, check(json!({"statistic": "Sum", "max": 0}))));
     let killed = StepResult { exit_code: Some(137), ..StepResult::succeeded() };
     let status = execute_with(world, |cycle, _| if cycle == 1 { returning(json!({"x": 0})) } else { killed.clone() });
-    expect(&status, RunPhase::Inconclusive, "in 2 of the cycles, the output was lost");
+    expect(&status, RunPhase::Inconclusive, "in 2 of the cycles, the step failed or was killed");
+}
+
+#[test]
+fn tolerated_failure_without_output_prevents_success() {
+    let mut spec = spec(3, check(json!({"statistic": "Max", "max": 1})));
+    spec["phases"][0]["steps"][0]["continueOnFailure"] = true.into();
+    let timeout = StepResult::failed(reason::TIMEOUT, "");
+    let result = |cycle, _: &str| if cycle == 1 { returning(json!({"x": 0})) } else { timeout.clone() };
+    expect(&execute_with(World::new(spec), result), RunPhase::Inconclusive, "in 2 of the cycles, the step failed");
+}
+
+#[test]
+fn ratio_converts_units_of_time() {
+    let metric = "steps.call.outputs.busyMilliseconds";
+    let ratio = check(json!({"statistic": "Ratio", "metric": metric, "per": "phases.work", "max": "50%"}));
+    let status = execute_with(World::new(spec(2, ratio)), |_, _| returning(json!({"busyMilliseconds": 100})));
+    expect(&status, RunPhase::Succeeded, "is 10 % ");
 }
 
 #[test]

@@ -57,7 +57,7 @@ pub struct MetricPlan {
     pub name: String,
     pub source: MetricSource,
     /// Unit of the samples, see [`format::value`].
-    unit: &'static str,
+    pub unit: &'static str,
 }
 
 /// Parsed accepted regression.
