@@ -98,7 +98,12 @@ fn check_patch(kind: (&str, &str), spec: &Value, fields: &[FieldChange]) -> Opti
             reason::IRREVERSIBLE,
             "a Job that exceeds its activeDeadlineSeconds fails permanently; patch spec.suspend instead",
         ),
-        _ if fields.iter().any(scales_down) || find_change("/spec/ordinals").is_some() => {
+        ("batch/v1", "Job") if find_change("/spec/ttlSecondsAfterFinished").is_some() => (
+            reason::IRREVERSIBLE,
+            "Kubernetes deletes a Job after ttlSecondsAfterFinished; leave that field out of the patch",
+        ),
+        // The revert of a scale-up is a scale-down, which also deletes claims that existed before the fault.
+        _ if find_change("/spec/replicas").or_else(|| find_change("/spec/ordinals")).is_some() => {
             return check_claims(spec, "whenScaled", fields);
         }
         _ => return None,
@@ -120,11 +125,6 @@ fn check_claims(spec: &Value, policy: &str, fields: &[FieldChange]) -> Option<Re
 
 fn has_manual_endpoints(service: &Value) -> bool {
     service["selector"].is_null() && service["type"] != "ExternalName"
-}
-
-fn scales_down(field: &FieldChange) -> bool {
-    let [before, after] = [&field.before, &field.after].map(|it| it.as_ref().and_then(Value::as_i64));
-    field.path == "/spec/replicas" && after < before
 }
 
 /// Returns whether a field of a Secret contains its data.
@@ -183,7 +183,7 @@ mod tests {
         let restore = || RevertAction::Restore { manifest: Value::Null };
         for (policy, revert, is_accepted) in [
             ("whenScaled", scale(1), false),
-            ("whenScaled", scale(5), true),
+            ("whenScaled", scale(5), false),
             ("whenScaled", restore(), true),
             ("whenDeleted", scale(0), true),
             ("whenDeleted", restore(), false),
@@ -211,6 +211,7 @@ mod tests {
             ("apps/v1", "Deployment", json!({"paused": true}), restore(), false),
             ("apps/v1", "Deployment", json!({}), restore(), true),
             ("batch/v1", "Job", json!({}), patch("/spec/activeDeadlineSeconds"), false),
+            ("batch/v1", "Job", json!({}), patch("/spec/ttlSecondsAfterFinished"), false),
             ("batch/v1", "Job", json!({}), patch("/spec/suspend"), true),
         ] {
             let target = json!({"apiVersion": api_version, "kind": kind, "name": "a"});
