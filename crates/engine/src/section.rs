@@ -283,7 +283,7 @@ fn check_executed(plans: &[PhasePlan], section: &SectionStatus) -> Option<Failur
     };
     (section.section == SectionKind::Cycle && !section.phases.iter().any(has_tested)).then(|| Failure {
         reason: reason::ALL_STEPS_SKIPPED.into(),
-        message: "no step ran, so the cycle did not test the system".into(),
+        message: "the steps that test the system were skipped".into(),
         ..Failure::default()
     })
 }

@@ -239,7 +239,10 @@ fn evaluate_job(job: &Value, stopping: bool) -> StepObservation {
         });
     }
     let [active, succeeded, failed] = ["active", "succeeded", "failed"].map(|it| status[it].as_i64().unwrap_or(0));
-    let message = if [active, succeeded, failed] == [0; 3] {
+    let message = if holds("FailureTarget").is_some_and(|condition| condition["reason"] == reason::DEADLINE_EXCEEDED) {
+        // The Job controller counts the pods that it stops as failed.
+        "the Job is stopping its pods".to_owned()
+    } else if [active, succeeded, failed] == [0; 3] {
         // The Job controller reports a rejected pod only in an event.
         "the Job has no pods yet; its events name the cause, such as a quota".to_owned()
     } else {

@@ -291,7 +291,7 @@ fn cycle_whose_steps_were_all_skipped_is_inconclusive() {
     let counts = &status.cycles;
     assert_eq!((counts.succeeded, counts.failed, counts.inconclusive), (1, 0, 2));
     assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Inconclusive, "Inconclusive"));
-    world.check_failure("AllStepsSkipped: no step ran");
+    world.check_failure("AllStepsSkipped: the steps that test the system were skipped");
 }
 
 #[test]
@@ -300,7 +300,7 @@ fn background_step_next_to_skipped_steps_tests_nothing() {
     let spec = json!({"cycles": 1, "phases": [{"name": "work", "steps": steps}]});
     let mut world = World::new(spec).behavior("load", &[Behavior::Runs]);
     assert_eq!(world.run_for(HOUR).phase, RunPhase::Inconclusive);
-    world.check_failure("AllStepsSkipped: no step ran");
+    world.check_failure("AllStepsSkipped: the steps that test the system were skipped");
 }
 
 #[test]

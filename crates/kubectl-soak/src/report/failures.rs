@@ -68,7 +68,7 @@ fn tolerated_failures(record: &CycleRecord, phase: &str, step: &StepRecord) -> V
             add_step(&mut failure, step);
             vec![failure]
         }
-        (StepState::Succeeded | StepState::Stopped, _) => failed_attempts(step)
+        (StepState::Succeeded | StepState::Stopped | StepState::Skipped, _) => failed_attempts(step)
             .map(|attempt| FailureGroup {
                 reason: attempt.reason.clone(),
                 message: attempt.message.clone(),
