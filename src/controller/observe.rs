@@ -116,6 +116,7 @@ fn observe_clusters(
                     version,
                     latency_milliseconds,
                     checked_at,
+                    outage,
                 },
             )) => ClusterObservation {
                 reachable: *reachable,
@@ -124,6 +125,7 @@ fn observe_clusters(
                 version: version.clone(),
                 latency_milliseconds: *latency_milliseconds,
                 checked_at: *checked_at,
+                outage: outage.clone(),
                 cluster_id: cluster.as_ref().map_or_else(String::new, |cluster| cluster.identity.to_string()),
                 secret: target.secret_ref.as_ref().map_or_else(String::new, |it| format!("{}/{}", it.name, it.key)),
                 pods_unknown: target.runs_pods

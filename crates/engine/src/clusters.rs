@@ -11,10 +11,12 @@ use soak_api::{
     status::{ClusterStatus, Outcome, SoakRunStatus, is_same_cluster},
     text,
 };
-use soak_plan::{Effect, ObjectEventType, Plan, plan::StepPlan};
+use soak_plan::{Effect, ObjectEventType, Plan, observations::CATCH_UP_TIME, plan::StepPlan};
 
 /// Time for which a check shows that a cluster responds.
 const CHECK_VALIDITY: TimeDelta = TimeDelta::seconds(1);
+/// Maximum time in which the operator notices that a cluster hangs.
+pub(super) const MAX_DETECTION_TIME: TimeDelta = TimeDelta::seconds(25);
 
 /// Returns the name of the cluster on which a step acts. `None` stands for the operator's cluster.
 pub(super) fn step_cluster(step_plan: &StepPlan, roles: &BTreeMap<String, String>) -> Option<String> {
@@ -26,15 +28,18 @@ pub(super) fn resolve_role(name: &str, roles: &BTreeMap<String, String>) -> Stri
     roles.get(name).cloned().unwrap_or_else(|| name.to_owned())
 }
 
-/// Requests a check of a cluster if it may have stopped responding before `at`. Returns whether it has requested one. The watches of a
-/// cluster that hangs keep their last state, and report no error.
-pub(super) fn request_check(name: &str, at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
-    let cluster = context.observations.clusters.get(name).filter(|cluster| cluster.reachable);
-    let is_behind = cluster.and_then(|cluster| cluster.checked_at).is_some_and(|checked| checked + CHECK_VALIDITY < at);
-    if is_behind {
+/// Returns whether the watches of a reachable cluster may not have reported the state at the time `at` yet. The watches of a cluster that
+/// hangs keep their last state without an error, so this requests a check of the cluster if necessary.
+pub(super) fn may_be_behind(name: &str, at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
+    let Some(cluster) = context.observations.clusters.get(name).filter(|cluster| cluster.reachable) else {
+        return false;
+    };
+    if cluster.checked_at.is_some_and(|checked| checked + CHECK_VALIDITY < at) {
         context.request(Effect::CheckCluster(name.to_owned()));
+        return true;
     }
-    is_behind
+    let outage = cluster.outage.as_ref().filter(|outage| outage.start <= at);
+    outage.is_some_and(|outage| !context.has_reached((outage.end + CATCH_UP_TIME).min(at + MAX_DETECTION_TIME)))
 }
 
 /// Swaps the roles after a cycle if the policy requires it.

@@ -160,7 +160,11 @@ pub(super) fn advance(
             if !context.may_evaluate(conditions) {
                 return;
             }
-            if starts && is_wanted(step_plan, status, &step_plan.scope(section.scope), context) {
+            if conditions > 0
+                && let Some(problem) = monitor::find_outage(section, &step_plan.conditions(), context)
+            {
+                step::fail(status, reason::CLUSTER_UNREACHABLE, &problem, context.now);
+            } else if starts && is_wanted(step_plan, status, &step_plan.scope(section.scope), context) {
                 let input = section.step_input(plan, step_plan, None);
                 step::start(&input, status, clusters::step_cluster(step_plan, section.roles), tracked, context);
                 // A step can finish when it starts, such as a sleep of zero seconds.
@@ -208,18 +212,21 @@ fn is_phase_wanted(
     if monitor::delays_conditions(section, &std::iter::once(when), phase.started_at, context) {
         return false;
     }
-    match when.evaluate(section.scope) {
+    let result = match monitor::find_outage(section, &std::iter::once(when), context) {
+        Some(problem) => Err((reason::CLUSTER_UNREACHABLE, problem)),
+        None => {
+            when.evaluate(section.scope).map_err(|error| (reason::INVALID_EXPRESSION, explain(&error, section.scope)))
+        }
+    };
+    match result {
         Ok(true) => return true,
         Ok(false) => {
             phase.steps.iter_mut().for_each(step::skip);
             finish(plan, phase, Outcome::Succeeded, context);
         }
-        Err(error) => {
-            phase.failure = Some(Failure {
-                reason: reason::INVALID_EXPRESSION.into(),
-                message: format!("when: {}", explain(&error, section.scope)),
-                ..Failure::default()
-            });
+        Err((reason, problem)) => {
+            phase.failure =
+                Some(Failure { reason: reason.into(), message: format!("when: {problem}"), ..Failure::default() });
             plan.rules.classify_unclassified(phase.failure.as_mut());
         }
     }
@@ -371,14 +378,18 @@ fn check_timeout(
 }
 
 /// Returns whether all steps of a phase have finished before a deadline that has passed. While the operator doesn't know this after a
-/// restart, it assumes that they have.
+/// restart or an outage, it assumes that they have.
 pub(super) fn may_have_finished(
     plan: &PhasePlan,
     phase: &PhaseStatus,
     deadline: DateTime<Utc>,
     section: &StepKey,
-    context: &Context<'_>,
+    context: &mut Context<'_>,
 ) -> bool {
+    let mut clusters = phase.steps.iter().filter(|step| step.state.is_live()).filter_map(|it| it.cluster.as_deref());
+    if clusters.any(|cluster| clusters::may_be_behind(cluster, deadline, context)) {
+        return true;
+    }
     let has_finished = |step: &StepStatus| {
         if step.state.is_final() {
             return step.finished_at.is_none_or(|finished| finished <= deadline);
@@ -420,6 +431,10 @@ fn attempt_key(plan: &PhasePlan, step: &StepStatus, section: &StepKey) -> StepKe
 pub(super) fn timeout_failure(message: &str, phase: Option<&PhaseStatus>, context: &Context<'_>) -> Failure {
     let blocker = phase.and_then(|phase| find_blocker(phase, context));
     let (cause, is_outage) = blocker.map_or_else(Default::default, |it| (format!("; {}", it.message), it.is_outage));
+    // Right after a restart, the status still has steps that have finished long ago.
+    let restarted_at = context.observations.since.filter(|since| phase.is_some_and(|it| it.started_at < *since));
+    let was_down = restarted_at.is_some_and(|at| context.now < at + OBSERVATION_TIMEOUT) && !is_outage;
+    let cause = if was_down { "; the operator was down for a part of this time" } else { &cause };
     Failure {
         reason: if is_outage { reason::CLUSTER_UNREACHABLE } else { reason::TIMEOUT }.into(),
         message: soak_api::text::cut(&format!("{message}{cause}"), soak_api::text::MESSAGE),

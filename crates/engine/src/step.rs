@@ -386,7 +386,7 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
     let tolerance = if has_node_clock { NODE_CLOCK_TOLERANCE } else { TimeDelta::zero() };
     let deadline = from + limit.as_chrono() + tolerance;
     if !context.has_reached(deadline)
-        || step.cluster.as_deref().is_some_and(|cluster| clusters::request_check(cluster, deadline, context))
+        || step.cluster.as_deref().is_some_and(|cluster| clusters::may_be_behind(cluster, deadline, context))
     {
         return;
     }

@@ -1,6 +1,6 @@
 //! Observations: cluster state that the controller passes to the engine.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use chrono::{DateTime, TimeDelta, Utc};
 
@@ -179,6 +179,8 @@ pub struct ClusterObservation {
     pub latency_milliseconds: Option<i64>,
     /// Time at which the latest check gave this result. Unset for the operator's cluster.
     pub checked_at: Option<DateTime<Utc>>,
+    /// Latest period in which the API server may not have responded. Unset for the operator's cluster.
+    pub outage: Option<Range<DateTime<Utc>>>,
     /// ID of the cluster. Empty if it is unknown.
     pub cluster_id: String,
     /// Secret and key of the kubeconfig, such as `hub-a/kubeconfig`. Empty for the operator's cluster.

@@ -17,7 +17,7 @@ use soak_net::{
     clock,
     cluster::{
         access::Permission,
-        error::ApiFailure,
+        error::{ApiFailure, Class},
         object::ObjectClient,
         watches::{Lease, Lookup},
     },
@@ -123,15 +123,18 @@ pub async fn check_effect(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> 
 /// Returns whether the system has recovered.
 pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> RecoveryState {
     let Some(recovery) = ctx.plan.and_then(|plan| plan.recovery.as_ref()) else { return RecoveryState::Unknown };
-    // After an outage, or if another cluster hangs, the watch can still have the healthy object from before the fault.
-    let may_be_outdated = ctx.cluster.is_remote && watch.unhealthy_at.is_none()
-        || ctx.cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME);
+    // During and after an outage, the watch can have an old object. The operator notices an outage of another cluster only later.
+    let may_be_outdated =
+        ctx.cluster.is_remote || ctx.cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME);
     if let Some((resource, _)) = &recovery.object_condition
         && may_be_outdated
         && let Err(failure) = async { resolve(ctx, resource).await?.refresh().await }.await
     {
         ctx.cluster.check_connection();
-        return RecoveryState::Unhealthy { message: failure.message };
+        return match failure.class {
+            Class::Forbidden => RecoveryState::Unauthorized { message: failure.message },
+            _ => RecoveryState::Unhealthy { message: failure.message },
+        };
     }
     let started_at = *watch.started_at.get_or_insert_with(clock::now);
     let problem = match check_conditions(ctx, recovery, &mut watch.lease, Absence::Fails).await {
@@ -143,10 +146,14 @@ pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -
         Err(message) => Some(message),
     };
     if let Some(message) = problem {
-        if !watch.lease.as_ref().is_some_and(|lease| matches!(lease.lookup(), Lookup::Failed { .. })) {
-            watch.unhealthy_at = Some(clock::now());
-        }
         watch.healthy_since = None;
+        match watch.lease.as_ref().map(Lease::lookup) {
+            Some(Lookup::Failed { reason, .. }) if reason == reason::PERMISSION_DENIED => {
+                return RecoveryState::Unauthorized { message };
+            }
+            Some(Lookup::Failed { .. }) => {}
+            _ => watch.unhealthy_at = Some(clock::now()),
+        }
         return RecoveryState::Unhealthy { message };
     }
     let (since, at) = *watch.healthy_since.get_or_insert_with(|| (Instant::now(), clock::now()));

@@ -180,7 +180,11 @@ fn update_alerts(
     let monitor_failed = monitor.rules.len() - 1;
     let mut active: Vec<(usize, String, ActiveCondition)> = Vec::new();
     if let Some((since, cause)) = &observation.error {
-        active.push((monitor_failed, String::new(), ActiveCondition { since: *since, cause: cause.clone() }));
+        // A monitor fails only after the operator has noticed that its cluster hangs.
+        let cluster = resolve_cluster(monitor, roles).and_then(|name| context.observations.unreachable_cluster(&name));
+        let outage_at = cluster.and_then(|cluster| cluster.outage.as_ref()).map_or(*since, |outage| outage.start);
+        let since = outage_at.trunc_subsecs(3).clamp(*since - clusters::MAX_DETECTION_TIME, *since);
+        active.push((monitor_failed, String::new(), ActiveCondition { since, cause: cause.clone() }));
     }
     // Until the first evaluation after a swap of roles, the observation is about the other cluster.
     let current = observation.active_conditions.iter().filter(|((rule, subject), _)| {
@@ -482,14 +486,30 @@ pub(super) fn awaits_evaluation(
 
 /// Returns whether conditions must wait for a monitor of objects that has not been evaluated since `due_at`.
 pub(super) fn delays_conditions<'a>(
-    SectionContext { monitors, roles, .. }: &SectionContext<'_>,
+    section: &SectionContext<'_>,
     conditions: &(impl Iterator<Item = &'a Condition> + Clone),
     due_at: DateTime<Utc>,
     context: &mut Context<'_>,
 ) -> bool {
-    let is_awaited =
-        |it: &&MonitorPlan| it.is_watching() && conditions.clone().any(|condition| it.is_read_by(condition));
-    awaits_any(monitors.iter().filter(is_awaited), roles, due_at, context)
+    awaits_any(section.monitors.iter().filter(|it| is_watched_for(it, conditions)), section.roles, due_at, context)
+        || find_outage(section, conditions, context).is_some() && !context.has_reached(due_at + EVALUATION_TIMEOUT)
+}
+
+/// Describes the unreachable cluster of a monitor that conditions read. The monitor then lacks the latest changes of its objects.
+pub(super) fn find_outage<'a>(
+    section: &SectionContext<'_>,
+    conditions: &(impl Iterator<Item = &'a Condition> + Clone),
+    context: &Context<'_>,
+) -> Option<String> {
+    section.monitors.iter().filter(|it| is_watched_for(it, conditions)).find_map(|monitor| {
+        let name = resolve_cluster(monitor, section.roles)?;
+        let cluster = context.observations.unreachable_cluster(&name)?;
+        Some(format!("cluster {name} of monitor {} is unreachable: {}", monitor.name, cluster.message))
+    })
+}
+
+fn is_watched_for<'a>(monitor: &MonitorPlan, conditions: &(impl Iterator<Item = &'a Condition> + Clone)) -> bool {
+    monitor.is_watching() && conditions.clone().any(|condition| monitor.is_read_by(condition))
 }
 
 /// Returns whether one of the monitors lacks an evaluation, and [`EVALUATION_TIMEOUT`] has not passed since `since`.
@@ -518,10 +538,14 @@ fn may_be_behind(
     at: DateTime<Utc>,
     context: &mut Context<'_>,
 ) -> bool {
-    let cluster = resolve_cluster(monitor, roles).unwrap_or_default();
-    let checked_at = context.observations.clusters.get(&cluster).and_then(|it| it.checked_at);
-    clusters::request_check(&cluster, at, context)
-        || request_evaluation(&monitor.name, checked_at.map_or(at, |checked| at.max(checked.min(context.now))), context)
+    let name = resolve_cluster(monitor, roles).unwrap_or_default();
+    if clusters::may_be_behind(&name, at, context) {
+        return true;
+    }
+    let cluster = context.observations.clusters.get(&name);
+    let caught_up_at = cluster.and_then(|it| Some(it.outage.as_ref()?.end + CATCH_UP_TIME));
+    let times = [cluster.and_then(|it| it.checked_at), caught_up_at].into_iter().flatten();
+    request_evaluation(&monitor.name, times.filter(|time| *time <= context.now).fold(at, Ord::max), context)
 }
 
 /// Requests an evaluation of a monitor, unless one has started since `at`. Returns whether it has requested one.

@@ -447,29 +447,45 @@ fn rejected_credentials_fail_started_step() {
     world.check_failure(&format!("{}: {cause}", reason::CLUSTER_UNREACHABLE));
 }
 
+/// Returns a run whose `wait` step on another cluster has just exceeded the timeout of the step or of its phase.
+fn overdue_wait(step_timeout: &str, phase_timeout: &str) -> World {
+    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "x"});
+    let wait = json!({"cluster": "far", "objectRef": object, "successCondition": "object != null"});
+    let steps = json!([{"name": "wait", "timeout": step_timeout, "wait": wait}]);
+    let mut world = World::new(json!({
+        "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
+        "phases": [{"name": "work", "timeout": phase_timeout, "steps": steps}],
+    }));
+    world.clusters.insert("far".into(), ClusterObservation { checked_at: Some(world.now), ..reachable() });
+    while world.status().current_section.is_none() {
+        world.reconcile_until_crash(1);
+    }
+    world.step_observations.insert(world.live_step(), StepObservation::Running { since: None, message: String::new() });
+    world.settle();
+    world.advance_seconds(6);
+    assert!(world.next_decision().effects.contains(&Effect::CheckCluster("far".into())));
+    world
+}
+
 #[test]
 fn timeout_on_cluster_that_hangs_is_not_blamed_on_system() {
-    for (check, expected) in [(reachable(), reason::TIMEOUT), (unreachable(), reason::CLUSTER_UNREACHABLE)] {
-        let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "x"});
-        let wait = json!({"cluster": "far", "objectRef": object, "successCondition": "object != null"});
-        let mut world = World::new(json!({
-            "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
-            "phases": [{"name": "work", "steps": [{"name": "wait", "timeout": "5s", "wait": wait}]}],
-        }));
-        world.clusters.insert("far".into(), ClusterObservation { checked_at: Some(world.now), ..reachable() });
-        while world.status().current_section.is_none() {
-            world.reconcile_until_crash(1);
+    for (step_timeout, phase_timeout) in [("5s", "1m"), ("1m", "5s")] {
+        for (check, expected) in [(reachable(), reason::TIMEOUT), (unreachable(), reason::CLUSTER_UNREACHABLE)] {
+            let mut world = overdue_wait(step_timeout, phase_timeout);
+            world.clusters.insert("far".into(), ClusterObservation { checked_at: Some(world.now), ..check });
+            let message = world.run_for(HOUR).message;
+            assert!(message.contains(&format!("{expected}: work: ")), "{message}");
         }
-        world
-            .step_observations
-            .insert(world.live_step(), StepObservation::Running { since: None, message: String::new() });
-        world.settle();
-        world.advance_seconds(6);
-        assert!(world.next_decision().effects.contains(&Effect::CheckCluster("far".into())));
-        world.clusters.insert("far".into(), ClusterObservation { checked_at: Some(world.now), ..check });
-        let message = world.run_for(HOUR).message;
-        assert!(message.contains(&format!("{expected}: work: step wait: had not finished after 5s")), "{message}");
     }
+}
+
+#[test]
+fn timeout_waits_for_watches_after_outage() {
+    let mut world = overdue_wait("5s", "1m");
+    let (checked_at, outage) = (Some(world.now), Some(world.now - TimeDelta::seconds(6)..world.now));
+    world.clusters.insert("far".into(), ClusterObservation { checked_at, outage, ..reachable() });
+    assert_eq!(world.advance_seconds(9).cycles.failed, 0);
+    assert_eq!(world.advance_seconds(1).cycles.failed, 1);
 }
 
 fn behavior() -> impl Strategy<Value = Behavior> {

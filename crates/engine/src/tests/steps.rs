@@ -112,6 +112,17 @@ fn phase_timeout_skips_remaining_steps() {
 }
 
 #[test]
+fn timeout_during_downtime_does_not_blame_step() {
+    let steps = json!([{"name": "nap", "sleep": {"duration": "10s"}}, pod("next")]);
+    let mut world = World::new(json!({"phases": [{"name": "work", "timeout": "30s", "steps": steps}]}));
+    world.settle();
+    world.now += TimeDelta::minutes(1);
+    let observations = soak_plan::Observations { since: Some(world.now), ..world.observe() };
+    let status = format!("{:?}", world.decide(&observations).status);
+    assert!(status.contains("within 30s; the operator was down for a part of this time"), "{status}");
+}
+
+#[test]
 fn next_step_does_not_start_while_timed_out_step_is_stopping() {
     for retries in [0, 1] {
         let mut slow = pod("slow");

@@ -5,6 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
+    ops::Range,
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
 };
 
@@ -47,6 +48,8 @@ pub struct ConnectionHealth {
     pub latency_milliseconds: Option<i64>,
     /// Time at which the latest check of the API server gave this result.
     pub checked_at: Option<DateTime<Utc>>,
+    /// Latest period in which the API server may not have responded.
+    pub outage: Option<Range<DateTime<Utc>>>,
 }
 
 /// State that the task of a connection shares with the runs.

@@ -2,10 +2,12 @@
 
 use std::{
     fmt::Write,
+    ops::Range,
     sync::{Arc, LazyLock},
     time::{Duration, Instant},
 };
 
+use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use kube::{Api, Client, Config, runtime::watcher::Event};
 use sha2::{Digest, Sha256};
@@ -41,6 +43,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum duration of a check.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+/// Duration of a check from which the server may have hung.
+const SLOW_CHECK: Duration = Duration::from_secs(1);
 /// Maximum length of a server's version in bytes.
 const MAX_VERSION: usize = 64;
 /// Maximum number of connections to other clusters. Each keeps its kubeconfig and a watch of its Secret.
@@ -130,6 +134,7 @@ impl ConnectionTask {
         let check = Arc::new(Notify::new());
         let mut connected: Option<Connection> = None;
         let (mut failed_checks, mut is_requested) = (0, false);
+        let mut outage: Option<Range<DateTime<Utc>>> = None;
         loop {
             let observation = secret.borrow_and_update().clone();
             connected = match self.connect(observation, connected.take()).await {
@@ -143,7 +148,9 @@ impl ConnectionTask {
             let pause = match &mut connected {
                 None => Duration::MAX,
                 Some(connection) => {
+                    let began = Instant::now();
                     let mut health = self.check_health(&connection.client).await;
+                    let is_slow = began.elapsed() > SLOW_CHECK;
                     if health.is_reachable {
                         let published = connection.published_identity.clone();
                         // A server that returns its version has loaded the roles.
@@ -156,10 +163,21 @@ impl ConnectionTask {
                             Err(failure) => health = unhealthy(reason::UNREACHABLE, &failure.message),
                         }
                     }
-                    failed_checks = if health.is_reachable { 0 } else { failed_checks + 1 };
-                    let is_reachable = health.is_reachable;
+                    let (is_reachable, now) = (health.is_reachable, clock::now());
+                    if let Some(outage) = outage.as_mut().filter(|_| failed_checks > 0) {
+                        outage.end = now;
+                    } else if is_slow || !is_reachable {
+                        // A server that hangs can have done so since the previous check. Watches report other failures at once.
+                        let previous = lock(&self.state).health.checked_at.filter(|_| is_slow);
+                        outage = Some(previous.unwrap_or(now)..now);
+                    }
+                    failed_checks = if is_reachable { 0 } else { failed_checks + 1 };
                     if is_reachable || failed_checks >= FAILURE_THRESHOLD || !lock(&self.state).health.is_reachable {
-                        self.update_health(ConnectionHealth { checked_at: Some(clock::now()), ..health });
+                        self.update_health(ConnectionHealth {
+                            checked_at: Some(now),
+                            outage: outage.clone(),
+                            ..health
+                        });
                     }
                     if is_reachable && is_requested {
                         self.wake_runs();
@@ -289,7 +307,7 @@ impl ConnectionTask {
                 message: String::new(),
                 version: Some(text::cut(&info.git_version, MAX_VERSION)),
                 latency_milliseconds: i64::try_from(began.elapsed().as_millis()).ok(),
-                checked_at: None,
+                ..ConnectionHealth::default()
             },
             Ok(Err(kube::Error::Api(status))) if status.code == 401 => unhealthy(
                 reason::UNAUTHORIZED,

@@ -144,7 +144,7 @@ pub enum RecoveryState {
     Unhealthy {
         message: String,
     },
-    /// The operator has no valid credentials for the cluster, which says nothing about the system.
+    /// The operator lacks the credentials or the permission to read the object, which says nothing about the system.
     Unauthorized {
         message: String,
     },

@@ -148,6 +148,23 @@ fn cycle_waits_until_cluster_of_monitor_responds() {
     assert_eq!(world.status().cycles.failed, 1);
 }
 
+#[test]
+fn assertion_does_not_use_monitor_of_unreachable_cluster() {
+    let assertion = json!({"name": "calm", "assert": {"conditions": [{"expression": "monitors.m.maximum < 5.0"}]}});
+    let mut world = start(json!({
+        "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
+        "monitors": [{"name": "m", "cluster": "far", "resource": {"apiVersion": "v1", "kind": "ConfigMap", "name": "q"}}],
+        "phases": [{"name": "work", "steps": [{"name": "s", "sleep": {"duration": "1m"}}, assertion]}],
+    }));
+    world.evaluate_subjects(1, 0, &[("far/q", 1.0)]);
+    let cluster = soak_plan::ClusterObservation { outage: Some(at(30)..at(50)), ..Default::default() };
+    world.clusters.insert("far".into(), cluster);
+    world.evaluate(50, None);
+    assert_eq!(world.alert_status().items[0].since, at(30), "the gap includes the time to notice the outage");
+    let message = world.run_for(HOUR).message;
+    assert!(message.contains("ClusterUnreachable: work: step calm: cluster far of monitor m"), "{message}");
+}
+
 /// The duration of a condition is measured separately for each cluster.
 #[test]
 fn monitor_of_role_evaluates_other_cluster_after_swap() {
