@@ -43,8 +43,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum duration of a check.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
-/// Duration of a check from which the server may have hung.
-const SLOW_CHECK: Duration = Duration::from_secs(1);
+/// Duration after which a check counts as an outage, even if it succeeds.
+const SLOW_CHECK: Duration = Duration::from_secs(2);
 /// Maximum length of a server's version in bytes.
 const MAX_VERSION: usize = 64;
 /// Maximum number of connections to other clusters. Each keeps its kubeconfig and a watch of its Secret.
@@ -110,6 +110,32 @@ fn endpoint_identity(config: &Config) -> String {
     text
 }
 
+/// Results of the earlier checks of a connection.
+#[derive(Default)]
+struct CheckHistory {
+    /// Number of consecutive failed checks.
+    failures: u32,
+    checked_at: Option<DateTime<Utc>>,
+    outage: Option<Range<DateTime<Utc>>>,
+}
+
+impl CheckHistory {
+    /// Adds a check that took `duration`. Returns its result with the time of the check and the latest outage.
+    fn record(&mut self, health: ConnectionHealth, duration: Duration, now: DateTime<Utc>) -> ConnectionHealth {
+        let previous = self.checked_at.replace(now);
+        match &mut self.outage {
+            Some(outage) if self.failures > 0 => outage.end = now,
+            // The server can have hung since the previous check.
+            outage if duration > SLOW_CHECK => *outage = Some(previous.unwrap_or(now)..now),
+            // Watches report other failures at once.
+            outage if !health.is_reachable => *outage = Some(now..now),
+            _ => {}
+        }
+        self.failures = if health.is_reachable { 0 } else { self.failures.saturating_add(1) };
+        ConnectionHealth { checked_at: Some(now), outage: self.outage.clone(), ..health }
+    }
+}
+
 pub(super) struct ConnectionTask {
     pub(super) operator_cluster: Cluster,
     pub(super) account: Account,
@@ -133,8 +159,7 @@ impl ConnectionTask {
         let _follower = AbortOnDrop(self.watch_secret(client, sender));
         let check = Arc::new(Notify::new());
         let mut connected: Option<Connection> = None;
-        let (mut failed_checks, mut is_requested) = (0, false);
-        let mut outage: Option<Range<DateTime<Utc>>> = None;
+        let (mut history, mut is_requested) = (CheckHistory::default(), false);
         loop {
             let observation = secret.borrow_and_update().clone();
             connected = match self.connect(observation, connected.take()).await {
@@ -145,48 +170,20 @@ impl ConnectionTask {
                     None
                 }
             };
-            let pause = match &mut connected {
-                None => Duration::MAX,
-                Some(connection) => {
-                    let began = Instant::now();
-                    let mut health = self.check_health(&connection.client).await;
-                    let is_slow = began.elapsed() > SLOW_CHECK;
-                    if health.is_reachable {
-                        let published = connection.published_identity.clone();
-                        // A server that returns its version has loaded the roles.
-                        match connection.identity(health.version.is_some()).await {
-                            Ok(identity) if published.is_some_and(|it| is_same_cluster(&it, &identity)) => {}
-                            Ok(identity) => {
-                                self.publish((&connection.client, identity.as_str(), &check));
-                                connection.published_identity = Some(identity);
-                            }
-                            Err(failure) => health = unhealthy(reason::UNREACHABLE, &failure.message),
-                        }
-                    }
-                    let (is_reachable, now) = (health.is_reachable, clock::now());
-                    if let Some(outage) = outage.as_mut().filter(|_| failed_checks > 0) {
-                        outage.end = now;
-                    } else if is_slow || !is_reachable {
-                        // A server that hangs can have done so since the previous check. Watches report other failures at once.
-                        let previous = lock(&self.state).health.checked_at.filter(|_| is_slow);
-                        outage = Some(previous.unwrap_or(now)..now);
-                    }
-                    failed_checks = if is_reachable { 0 } else { failed_checks + 1 };
-                    if is_reachable || failed_checks >= FAILURE_THRESHOLD || !lock(&self.state).health.is_reachable {
-                        self.update_health(ConnectionHealth {
-                            checked_at: Some(now),
-                            outage: outage.clone(),
-                            ..health
-                        });
-                    }
-                    if is_reachable && is_requested {
-                        self.wake_runs();
-                    }
-                    if is_reachable { CHECK_INTERVAL } else { RETRY_INTERVAL }
+            let mut pause = Duration::MAX;
+            if let Some(connection) = &mut connected {
+                let began = Instant::now();
+                let health = self.check(connection, &check).await;
+                let health = history.record(health, began.elapsed(), clock::now());
+                let is_reachable = health.is_reachable;
+                if is_reachable || history.failures >= FAILURE_THRESHOLD || !lock(&self.state).health.is_reachable {
+                    self.update_health(health);
                 }
-            };
-            // A request stays open until the server has responded.
-            is_requested &= failed_checks > 0;
+                if is_reachable && std::mem::take(&mut is_requested) {
+                    self.wake_runs();
+                }
+                pause = if is_reachable { CHECK_INTERVAL } else { RETRY_INTERVAL };
+            }
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
                 // The watch of the Secret owns the sender and exists as long as this loop.
@@ -195,6 +192,25 @@ impl ConnectionTask {
                 () = async { tokio::time::sleep(MIN_CHECK_INTERVAL).await; check.notified().await } => is_requested = true,
             }
         }
+    }
+
+    /// Checks a connection, and passes it to the runs if it leads to a new cluster.
+    async fn check(&self, connection: &mut Connection, requests: &Arc<Notify>) -> ConnectionHealth {
+        let health = self.check_health(&connection.client).await;
+        if !health.is_reachable {
+            return health;
+        }
+        // A server that returns its version has loaded the roles.
+        match connection.identity(health.version.is_some()).await {
+            Ok(identity) if connection.published_identity.as_ref().is_some_and(|it| is_same_cluster(it, &identity)) => {
+            }
+            Ok(identity) => {
+                self.publish((&connection.client, identity.as_str(), requests));
+                connection.published_identity = Some(identity);
+            }
+            Err(failure) => return unhealthy(reason::UNREACHABLE, &failure.message),
+        }
+        health
     }
 
     async fn acquire_permit(&self) -> FairPermit {
@@ -382,6 +398,25 @@ mod tests {
         };
         let client = Client::new(tower::service_fn(answer), "default");
         Connection { digest: [0; 32], client, endpoint: "endpoint:1".into(), published_identity: None }
+    }
+
+    #[test]
+    fn outage_covers_time_in_which_server_may_not_have_responded() {
+        let at = |seconds| DateTime::from_timestamp(seconds, 0).unwrap();
+        let mut history = CheckHistory::default();
+        for (now, duration, is_reachable, expected) in [
+            (0, 0, true, None),
+            (15, 5, false, Some((0, 15))),
+            (18, 0, true, Some((0, 18))),
+            (28, 0, true, Some((0, 18))),
+            (30, 0, false, Some((30, 30))),
+            (33, 0, true, Some((30, 33))),
+            (47, 4, true, Some((33, 47))),
+        ] {
+            let health = ConnectionHealth { is_reachable, ..ConnectionHealth::default() };
+            let health = history.record(health, Duration::from_secs(duration), at(now));
+            assert_eq!(health.outage, expected.map(|(start, end)| at(start)..at(end)), "{now}");
+        }
     }
 
     #[tokio::test(start_paused = true)]
