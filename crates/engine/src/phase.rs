@@ -161,9 +161,9 @@ pub(super) fn advance(
                 return;
             }
             if conditions > 0
-                && let Some(problem) = monitor::find_outage(section, &step_plan.conditions(), context)
+                && let Some((reason, problem)) = monitor::find_failure(section, &step_plan.conditions(), context)
             {
-                step::fail(status, reason::CLUSTER_UNREACHABLE, &problem, context.now);
+                step::fail(status, reason, &problem, context.now);
             } else if starts && is_wanted(step_plan, status, &step_plan.scope(section.scope), context) {
                 let input = section.step_input(plan, step_plan, None);
                 step::start(&input, status, clusters::step_cluster(step_plan, section.roles), tracked, context);
@@ -212,8 +212,8 @@ fn is_phase_wanted(
     if monitor::delays_conditions(section, &std::iter::once(when), phase.started_at, context) {
         return false;
     }
-    let result = match monitor::find_outage(section, &std::iter::once(when), context) {
-        Some(problem) => Err((reason::CLUSTER_UNREACHABLE, problem)),
+    let result = match monitor::find_failure(section, &std::iter::once(when), context) {
+        Some(failure) => Err(failure),
         None => {
             when.evaluate(section.scope).map_err(|error| (reason::INVALID_EXPRESSION, explain(&error, section.scope)))
         }

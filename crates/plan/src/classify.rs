@@ -30,6 +30,7 @@ const INFRASTRUCTURE: &[&str] = &[
     reason::INVALID_EXPRESSION,
     reason::ATTEMPT_LOST,
     reason::RESULT_UNKNOWN,
+    reason::MONITOR_FAILED,
     // The fault was never injected, for example because the target doesn't exist.
     reason::INJECTION_FAILED,
     // A user or another client has changed the fault or the step.

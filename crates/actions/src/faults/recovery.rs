@@ -131,10 +131,13 @@ pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -
         && let Err(failure) = async { resolve(ctx, resource).await?.refresh().await }.await
     {
         ctx.cluster.check_connection();
-        return match failure.class {
-            Class::Forbidden => RecoveryState::Unauthorized { message: failure.message },
-            _ => RecoveryState::Unhealthy { message: failure.message },
-        };
+        let has_watch = ctx.cluster.is_remote && watch.lease.as_ref().is_none_or(|lease| !lease.is_interrupted());
+        match failure.class {
+            Class::Forbidden => return RecoveryState::Unauthorized { message: failure.message },
+            // A server that throttles new requests still serves its watches.
+            Class::Transient if has_watch && !failure.ambiguous => {}
+            _ => return RecoveryState::Unhealthy { message: failure.message },
+        }
     }
     let started_at = *watch.started_at.get_or_insert_with(clock::now);
     let problem = match check_conditions(ctx, recovery, &mut watch.lease, Absence::Fails).await {

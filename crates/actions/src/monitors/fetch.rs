@@ -63,6 +63,11 @@ impl Fetcher {
         }
     }
 
+    /// Returns whether the watched objects may be outdated.
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.listing.as_ref().is_some_and(Listing::is_interrupted)
+    }
+
     /// Returns the current subjects, or `None` while the objects are being listed.
     ///
     /// # Errors

@@ -211,7 +211,7 @@ async fn run_monitor(
             _ = ticks.tick() => true,
             () = async { sleep_until(next_evaluation).await; fetcher.wait_for_change().await } => false,
         };
-        let started_at = clock::now();
+        let (started_at, was_interrupted) = (clock::now(), fetcher.is_interrupted());
         let evaluation = fair::run_for_namespace(ctx.namespace.clone(), evaluate(&plan, &ctx, &mut fetcher));
         let evaluation = AssertUnwindSafe(evaluation).catch_unwind().await;
         let evaluation = evaluation
@@ -223,10 +223,12 @@ async fn run_monitor(
         let sampled = std::mem::take(&mut is_sample_due);
         // A failure includes the time for which the monitor has waited for a response or for a list of its objects.
         let now = if evaluation.is_ok() { clock::now() } else { since }.trunc_subsecs(3);
+        // A request waits until the watch has caught up or has failed.
+        let is_current = evaluation.is_err() || !was_interrupted;
         let has_changed = {
             let mut observation = observation.lock();
             let observation = observation.get_or_insert_with(|| MonitorObservation::new(&plan, now));
-            observation.read_at = Some(started_at);
+            observation.read_at = is_current.then_some(started_at).or(observation.read_at);
             let has_changed = observation.update(now, evaluation, sampled);
             // If a request has timed out, the evaluation is `Ok`, but its subject has an error.
             if let Some((failed_at, _)) = &mut observation.error {
@@ -234,7 +236,7 @@ async fn run_monitor(
             }
             has_changed
         };
-        if std::mem::take(&mut is_requested) || has_changed {
+        if is_current && std::mem::take(&mut is_requested) || has_changed {
             (ctx.wake)();
         }
     }

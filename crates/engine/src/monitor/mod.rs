@@ -492,19 +492,21 @@ pub(super) fn delays_conditions<'a>(
     context: &mut Context<'_>,
 ) -> bool {
     awaits_any(section.monitors.iter().filter(|it| is_watched_for(it, conditions)), section.roles, due_at, context)
-        || find_outage(section, conditions, context).is_some() && !context.has_reached(due_at + EVALUATION_TIMEOUT)
+        || find_failure(section, conditions, context).is_some() && !context.has_reached(due_at + EVALUATION_TIMEOUT)
 }
 
-/// Describes the unreachable cluster of a monitor that conditions read. The monitor then lacks the latest changes of its objects.
-pub(super) fn find_outage<'a>(
+/// Returns a reason and a message if conditions read a monitor of objects that has failed. It lacks the latest changes of its objects.
+pub(super) fn find_failure<'a>(
     section: &SectionContext<'_>,
     conditions: &(impl Iterator<Item = &'a Condition> + Clone),
     context: &Context<'_>,
-) -> Option<String> {
+) -> Option<(&'static str, String)> {
     section.monitors.iter().filter(|it| is_watched_for(it, conditions)).find_map(|monitor| {
-        let name = resolve_cluster(monitor, section.roles)?;
-        let cluster = context.observations.unreachable_cluster(&name)?;
-        Some(format!("cluster {name} of monitor {} is unreachable: {}", monitor.name, cluster.message))
+        let (_, cause) = context.observations.monitors.get(&monitor.name)?.error.as_ref()?;
+        let cluster = resolve_cluster(monitor, section.roles).unwrap_or_default();
+        let is_unreachable = context.observations.unreachable_cluster(&cluster).is_some();
+        let reason = if is_unreachable { reason::CLUSTER_UNREACHABLE } else { reason::MONITOR_FAILED };
+        Some((reason, format!("monitor {} can't be evaluated: {cause}", monitor.name)))
     })
 }
 

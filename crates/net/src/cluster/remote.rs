@@ -172,10 +172,14 @@ impl ConnectionTask {
             };
             let mut pause = Duration::MAX;
             if let Some(connection) = &mut connected {
-                let began = Instant::now();
+                let (began, is_published) = (Instant::now(), connection.published_identity.is_some());
                 let health = self.check(connection, &check).await;
                 let health = history.record(health, began.elapsed(), clock::now());
                 let is_reachable = health.is_reachable;
+                let has_returned = is_reachable && health.outage.as_ref().map(|it| it.end) == health.checked_at;
+                if let Some(cluster) = lock(&self.state).cluster.as_ref().filter(|_| has_returned && is_published) {
+                    cluster.watches.restart();
+                }
                 if is_reachable || history.failures >= FAILURE_THRESHOLD || !lock(&self.state).health.is_reachable {
                     self.update_health(health);
                 }

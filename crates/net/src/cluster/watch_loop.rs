@@ -97,9 +97,10 @@ pub(super) async fn watch_objects<K>(
             }
             sink(event);
             if let Some(pause) = pause {
-                let needs_list = failures
-                    .class
-                    .is_some_and(|class| confirmation.add(class) && (lists_after_outage || !class.is_transient()));
+                let needs_list = failures.class.is_some_and(|class| match class {
+                    Class::Transient => lists_after_outage,
+                    _ => confirmation.add(class) && (lists_after_outage || !class.is_transient()),
+                });
                 tokio::time::sleep(pause).await;
                 // A watch can resume without an event, so only a new list shows that the failure has ended.
                 if needs_list {

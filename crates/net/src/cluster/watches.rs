@@ -11,7 +11,11 @@ use std::{
 };
 
 use kube::api::{ApiResource, DynamicObject, TypeMeta};
-use tokio::{runtime::Handle, sync::watch, time::Instant};
+use tokio::{
+    runtime::Handle,
+    sync::{Notify, watch},
+    time::Instant,
+};
 
 use super::{
     OnWatchFailure, RunRef, Wake,
@@ -63,6 +67,7 @@ struct Inner {
     wake: Wake,
     on_failure: OnWatchFailure,
     runtime: Handle,
+    restart: Arc<Notify>,
     /// All tenants share this lock. The state of a watch must not be locked under it, because its objects can be large.
     watches: Mutex<HashMap<Arc<WatchKey>, SharedWatch>>,
 }
@@ -89,7 +94,14 @@ impl Watches {
     /// `wake` is called for each run that has a lease for a changed object, and `on_failure` for each failure of a watch.
     pub fn new(clients: ImpersonatingClients, wake: Wake, on_failure: OnWatchFailure) -> Self {
         Self {
-            inner: Arc::new(Inner { clients, wake, on_failure, runtime: Handle::current(), watches: Mutex::default() }),
+            inner: Arc::new(Inner {
+                clients,
+                wake,
+                on_failure,
+                runtime: Handle::current(),
+                restart: Arc::default(),
+                watches: Mutex::default(),
+            }),
         }
     }
 
@@ -144,6 +156,7 @@ impl Watches {
             let api = kind.api(client, namespace);
             let types = TypeMeta { api_version: kind.resource.api_version.clone(), kind: kind.resource.kind.clone() };
             let page_size = self.inner.clients.impersonates().then_some(OPERATOR_CLUSTER_PAGE_SIZE);
+            let restart = self.inner.restart.clone();
             let work = async move {
                 loop {
                     let selection = WatchSelector { page_size, lists_after_outage: true, ..WatchSelector::default() };
@@ -160,6 +173,7 @@ impl Watches {
                     tokio::select! {
                         () = followed => {}
                         () = wait_until_behind(&sink) => tracing::debug!(kind = types.kind, "watch fell behind; restarting it"),
+                        () = restart.notified() => tracing::debug!(kind = types.kind, "outage ended; restarting watch"),
                     }
                 }
             };
@@ -210,6 +224,11 @@ impl Watches {
         }
     }
 
+    /// Restarts all watches. After an outage, their connections can be dead without an error.
+    pub(super) fn restart(&self) {
+        self.inner.restart.notify_waiters();
+    }
+
     /// Returns whether both objects watch the same cluster.
     pub fn is_same_cluster(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.inner, &other.inner)
@@ -240,6 +259,11 @@ impl Lease {
     /// Returns the state of the leased object.
     pub fn lookup(&self) -> Lookup {
         lock(&self.state).lookup(&self.name)
+    }
+
+    /// Returns whether the watch has failed and has not caught up yet. For some seconds, it still returns the last known state.
+    pub fn is_interrupted(&self) -> bool {
+        lock(&self.state).failure.is_some()
     }
 
     /// Returns the memory that the leased object takes after [`lookup`](Self::lookup), in bytes.
@@ -311,6 +335,11 @@ impl Listing {
     /// Returns the message of the API server if the objects can't be watched.
     pub fn objects(&self) -> Result<Option<Vec<Arc<DynamicObject>>>, String> {
         lock(&self.lease.state).objects()
+    }
+
+    /// See [`Lease::is_interrupted`].
+    pub fn is_interrupted(&self) -> bool {
+        self.lease.is_interrupted()
     }
 
     /// Returns the memory of the objects, in bytes.

@@ -162,7 +162,7 @@ fn assertion_does_not_use_monitor_of_unreachable_cluster() {
     world.evaluate(50, None);
     assert_eq!(world.alert_status().items[0].since, at(30), "the gap includes the time to notice the outage");
     let message = world.run_for(HOUR).message;
-    assert!(message.contains("ClusterUnreachable: work: step calm: cluster far of monitor m"), "{message}");
+    assert!(message.contains("ClusterUnreachable: work: step calm: monitor m can't be evaluated"), "{message}");
 }
 
 /// The duration of a condition is measured separately for each cluster.

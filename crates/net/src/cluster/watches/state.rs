@@ -123,12 +123,7 @@ impl WatchState {
                 Some(failure) if !self.is_unconfirmed(failure) => Err(failure.message.clone()),
                 _ => Ok(None),
             },
-            // A monitor must not take samples of outdated objects.
-            _ => self
-                .failure
-                .as_ref()
-                .filter(|_| self.confirmed)
-                .map_or_else(|| Ok(self.all()), |it| Err(it.message.clone())),
+            _ => Ok(self.all()),
         }
     }
 
@@ -148,9 +143,12 @@ impl WatchState {
 
     pub(super) fn lookup(&self, name: &str) -> Lookup {
         match &self.failure {
-            // Known objects stay valid during a temporary failure, but not after a permission was revoked.
+            // Known objects stay valid during a short failure.
             Some(failure) if self.is_unconfirmed(failure) => self.lookup_object(name),
-            Some(failure) if !self.synced || failure.class != Class::Transient && failure.class != Class::Conflict => {
+            Some(failure)
+                if !self.synced
+                    || failure.class != Class::Conflict && (failure.class != Class::Transient || self.confirmed) =>
+            {
                 Lookup::Failed {
                     reason: failure.class.reason().into(),
                     message: failure.message.clone(),
@@ -394,6 +392,7 @@ mod tests {
         for is_known in [true, false] {
             state.handle_event(Err(ApiFailure::definite(Class::Transient, "unavailable")), &types);
             assert_eq!(state.objects().is_ok(), is_known);
+            assert_eq!(matches!(state.lookup("a"), Lookup::Absent), is_known);
             tokio::time::advance(CONFIRMATION).await;
         }
         for event in [Event::Init, Event::InitDone] {
