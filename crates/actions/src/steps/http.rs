@@ -132,7 +132,10 @@ fn evaluate_response(ctx: &StepContext<'_>, response: &Arc<Value>) -> StepResult
     } else {
         StepResult::failed(reason::UNEXPECTED_RESPONSE, message)
     };
-    // Checks must also see the bad responses.
+    if !ctx.step.continue_on_failure {
+        return result;
+    }
+    // The cycle doesn't fail, so only checks can count the bad response.
     StepResult { outputs: outputs::evaluate(ctx, &scope).flatten().collect(), ..result }
 }
 
@@ -180,10 +183,11 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn unexpected_response_has_outputs() {
+    async fn tolerated_response_has_outputs() {
         let outputs =
             json!([{"name": "ok", "value": "response.status == 200"}, {"name": "id", "value": "response.json.id"}]);
-        let step = json!({"http": {"service": {"name": "shop", "port": 80}}, "outputs": outputs});
+        let step =
+            json!({"http": {"service": {"name": "shop", "port": 80}}, "outputs": outputs, "continueOnFailure": true});
         let act = async |ctx: &StepContext<'_>| crate::steps::begin(ctx).await.observation;
         let observation = with_step(step, |_, _| Some(json!({"code": 500})), act).await;
         let StepObservation::Finished(result) = observation else { panic!("{observation:?}") };
