@@ -97,9 +97,13 @@ impl Loader<'_> {
     /// Adds the latest runs of the schedule. Skips unusable runs, so that the schedule continues after a change of its spec.
     async fn add_last_runs(&mut self, count: usize) -> Result<(), Problem> {
         let namespace = self.task_ctx.run.namespace().unwrap_or_default();
+        let mut unfinished = None;
         for name in fair::with_memory_for(namespace.clone(), self.list_schedule()).await? {
             let add = async {
                 let run = self.runs.get_opt(&name).await?;
+                if run.as_ref().and_then(|run| run.status.as_ref()).is_some_and(baseline::may_start_baseline) {
+                    unfinished = Some(name.clone());
+                }
                 match run.filter(|run| run.status.as_ref().is_some_and(baseline::is_candidate)) {
                     Some(run) => self.add_run(run).await,
                     None => Ok(()),
@@ -118,6 +122,10 @@ impl Loader<'_> {
             if self.data.runs.len() >= count {
                 break;
             }
+        }
+        if let Some(name) = unfinished.filter(|_| self.data.runs.is_empty() && !self.data.is_lost) {
+            self.data.rejection = Some(format!("run {name} had not finished when this run read its baseline"));
+            self.data.is_lost = true;
         }
         Ok(())
     }

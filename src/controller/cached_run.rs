@@ -21,9 +21,10 @@ use super::{
 use soak_api::{
     SoakRun, SoakSchedule, limits,
     names::FINALIZER,
+    soakschedule::History,
     status::{RunPhase, SoakRunStatus},
 };
-use soak_engine::{baseline::History, schedule::RunObservation};
+use soak_engine::schedule::RunObservation;
 use soak_plan::template;
 
 /// Metadata that the operator reads. Managed fields alone can be longer than the rest of the object.

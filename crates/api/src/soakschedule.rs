@@ -10,7 +10,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use super::{Condition, Duration, SoakRun, condition::unobserved, names::label, status::RunPhase};
+use super::{
+    Condition, Duration, SoakRun,
+    condition::unobserved,
+    names::{label, reason},
+    status::RunPhase,
+};
 
 /// Maximum number of active runs that a schedule creates, and that its status lists.
 pub const MAX_ACTIVE: usize = 32;
@@ -273,6 +278,28 @@ impl SoakSchedule {
             },
             "spec": spec,
         })
+    }
+}
+
+/// Group of a schedule's finished runs. Each group has its own limit, so that other runs don't displace the baseline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum History {
+    /// Runs that have succeeded, or have started a baseline.
+    Successful,
+    /// Successful dry runs. They have measured nothing.
+    DryRuns,
+    /// All other runs.
+    Failed,
+}
+
+impl History {
+    /// Returns the group of a run with this run phase and reason.
+    pub fn of(phase: RunPhase, reason: &str) -> Self {
+        match (phase, reason) {
+            (RunPhase::Succeeded, reason::DRY_RUN_SUCCEEDED) => Self::DryRuns,
+            (RunPhase::Succeeded, _) | (RunPhase::Inconclusive, reason::NO_BASELINE) => Self::Successful,
+            _ => Self::Failed,
+        }
     }
 }
 

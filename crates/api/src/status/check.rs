@@ -76,7 +76,10 @@ pub struct BaselineData {
     pub means: BTreeMap<String, Vec<(f64, u64)>>,
     /// Reason why the newest of the rejected runs can't be used.
     pub rejection: Option<String>,
-    /// Whether the summary of the newest rejected run is missing or damaged. If true, the current run doesn't become the baseline.
+    /// Whether the mean of a run excludes an accepted regression.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub omits_regression: bool,
+    /// Whether the summary of the newest rejected run is missing, damaged or not written yet. If true, the current run doesn't become the baseline.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_lost: bool,
 }

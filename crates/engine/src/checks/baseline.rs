@@ -7,7 +7,8 @@ use soak_api::{
     criteria::{Difference, Statistic},
     names::reason,
     records::{Environment, SummaryRecord},
-    status::{BaselineData, RunPhase, SoakRunStatus, is_same_cluster},
+    soakschedule::History,
+    status::{BaselineData, SoakRunStatus, is_same_cluster},
     text,
 };
 use soak_plan::Plan;
@@ -17,25 +18,9 @@ pub fn is_candidate(status: &SoakRunStatus) -> bool {
     History::of(status.phase, &status.reason) == History::Successful
 }
 
-/// Group of a schedule's finished runs. Each group has its own limit, so that other runs don't displace the baseline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum History {
-    /// Runs that have succeeded, or have started a baseline.
-    Successful,
-    /// Successful dry runs. They have measured nothing.
-    DryRuns,
-    Failed,
-}
-
-impl History {
-    /// Returns the group of a run with this run phase and reason.
-    pub fn of(phase: RunPhase, reason: &str) -> Self {
-        match (phase, reason) {
-            (RunPhase::Succeeded, reason::DRY_RUN_SUCCEEDED) => Self::DryRuns,
-            (RunPhase::Succeeded, _) | (RunPhase::Inconclusive, reason::NO_BASELINE) => Self::Successful,
-            _ => Self::Failed,
-        }
-    }
+/// Returns whether an unfinished run can still start the baseline. A run that overlaps it must not start another one.
+pub fn may_start_baseline(status: &SoakRunStatus) -> bool {
+    !status.phase.is_final() && status.validated && status.checks.as_ref().is_some_and(|it| !it.baseline.is_lost)
 }
 
 /// Returns whether later runs of a schedule can need a run as their baseline. Only the history limit of the schedule deletes such a run.
@@ -74,6 +59,7 @@ pub fn add(
         let mut accepted = checked.clone().filter(|it| it.accepted && it.statistic == Some(Statistic::Change));
         // An accepted regression must not become the baseline, so such a run supplies the mean with which it was compared.
         let change = accepted.find_map(|it| it.value).filter(|_| uses_last_runs).unwrap_or(0.0);
+        data.omits_regression |= change != 0.0;
         let means = checked.filter_map(|it| Some((it.mean?, it.samples))).chain(summarized);
         let mut means = means.map(|(mean, count)| (mean / (1.0 + change * mean.signum()), count));
         if let Some(mean) = means.find(|(mean, _)| mean.is_finite()) {

@@ -139,9 +139,10 @@ impl Evaluation<'_> {
             },
             Statistic::Change => {
                 let earlier = self.state.baseline.means.get(&self.check.metric.name)?;
+                let note = if self.state.baseline.omits_regression { " (without accepted regressions)" } else { "" };
                 let subject = match &self.state.baseline.runs[..] {
-                    [run] => format!(" since run {run}"),
-                    _ => format!(" since {} earlier runs", earlier.len()),
+                    [run] => format!(" since run {run}{note}"),
+                    _ => format!(" since {} earlier runs{note}", earlier.len()),
                 };
                 return Some(Measured { measurement: values.change(earlier, confidence)?, subject, samples: None });
             }
@@ -250,7 +251,9 @@ impl Evaluation<'_> {
             _ if count < *min_samples => format!("it has {count} of {min_samples} required samples"),
             Statistic::Ratio => "the divisor is zero".into(),
             Statistic::Change if !baseline.means.contains_key(&metric.name) => {
-                baseline.rejection.clone().unwrap_or_else(|| "no earlier run has measured it".into())
+                let cause = baseline.rejection.as_deref().unwrap_or("no earlier run has measured it");
+                let gaps = self.describe_gaps().map(|gaps| format!("{gaps}; so this run doesn't become the baseline"));
+                format!("{cause}{}", gaps.unwrap_or_default())
             }
             Statistic::Change => "it needs samples from 4 different times, and a baseline that is not zero".into(),
             _ if matches!(metric.source, MetricSource::Usage { .. }) => "no pod has 10 samples".into(),

@@ -12,11 +12,10 @@ mod tests;
 use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 
 use super::{Decision, set_condition};
-use crate::baseline::History;
 use soak_api::{
     ConditionStatus, SoakSchedule, SoakScheduleStatus, condition,
     names::{condition_type, event, reason},
-    soakschedule::{ConcurrencyPolicy, MAX_ACTIVE, PendingRun},
+    soakschedule::{ConcurrencyPolicy, History, MAX_ACTIVE, PendingRun},
     status::RunPhase,
     text,
 };

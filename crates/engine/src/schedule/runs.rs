@@ -3,10 +3,9 @@
 use chrono::{DateTime, SecondsFormat, Utc};
 
 use super::{MAX_CLOCK_SKEW, RunObservation, ScheduleEffect, ScheduleMachine};
-use crate::baseline::History;
 use soak_api::{
     names::event,
-    soakschedule::{ActiveRun, ConcurrencyPolicy, FinishedRun, MAX_ACTIVE},
+    soakschedule::{ActiveRun, ConcurrencyPolicy, FinishedRun, History, MAX_ACTIVE},
     status::RunPhase,
 };
 use soak_plan::ObjectEventType;

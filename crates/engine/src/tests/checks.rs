@@ -261,6 +261,18 @@ fn accepted_regression_does_not_become_baseline() {
 }
 
 #[test]
+fn only_one_of_overlapping_runs_starts_baseline() {
+    let criteria = merge(check(json!({"statistic": "Change", "max": "10%"})), json!({"baseline": {"lastRuns": 1}}));
+    for is_lost in [false, true] {
+        let mut world = World::new(spec(12, criteria.clone()));
+        let data = BaselineData { is_lost, ..BaselineData::default() };
+        world.validation = Some(Validation::AcceptedWithBaseline(Box::new(data)));
+        world.settle();
+        assert_eq!(baseline::may_start_baseline(&world.status()), !is_lost);
+    }
+}
+
+#[test]
 fn dry_run_is_not_baseline() {
     let status = World::new(merge(spec(1, json!({})), json!({"dryRun": true}))).run_for(HOUR);
     assert!(status.phase == RunPhase::Succeeded && !baseline::is_candidate(&status));

@@ -37,7 +37,9 @@ pub use arguments::Arguments;
 use arguments::{Baseline, ClusterCommand, ClusterOptions, Command, DataFormat, DebugCommand, WaitOptions};
 use cluster::{Cluster, ClusterError};
 use manifest::ManifestError;
-use soak_api::{Duration, SoakRun, SoakRunStatus, names::reason, records::SummaryRecord, status::RunPhase};
+use soak_api::{
+    Duration, SoakRun, SoakRunStatus, names::reason, records::SummaryRecord, soakschedule::History, status::RunPhase,
+};
 use soak_net::clock;
 
 /// Exit code for a run that failed.
@@ -456,7 +458,8 @@ async fn read_baseline(cluster: &Cluster, run: &str, options: Baseline) -> Resul
     }
     let Some(selector) = options.selector else { return Ok(None) };
     let mut successful = cluster.list_runs(&selector).await?;
-    successful.retain(|it| it.status.as_ref().is_some_and(|status| status.phase == RunPhase::Succeeded));
+    let history = |run: &SoakRun| run.status.as_ref().map(|status| History::of(status.phase, &status.reason));
+    successful.retain(|run| history(run) == Some(History::Successful));
     let started_at = |run: &SoakRun| run.status.as_ref().and_then(|status| status.started_at);
     let start = started_at(&cluster.get_run(run).await?);
     successful.retain(|it| start.is_none() || started_at(it) < start);
