@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use chrono::{DateTime, Utc};
 use futures::{FutureExt, future::BoxFuture};
 use kube::{ResourceExt, api::DynamicObject, core::SelectorExt};
 use serde_json::{Value, json};
@@ -41,12 +42,21 @@ pub(super) struct Fetcher {
     cluster: watch::Receiver<MonitorCluster>,
     request_timeout: Duration,
     listing: Option<Listing>,
+    /// Time at which the watches will have caught up after an outage.
+    caught_up_at: Option<DateTime<Utc>>,
 }
 
 impl Fetcher {
     pub(super) fn new(plan: &MonitorPlan, ctx: &MonitorContext, cluster: watch::Receiver<MonitorCluster>) -> Self {
         let is_usage = matches!(plan.source, Source::PodUsage(_));
-        Self { is_usage, ctx: ctx.clone(), cluster, request_timeout: plan.request_timeout(), listing: None }
+        Self {
+            is_usage,
+            ctx: ctx.clone(),
+            cluster,
+            request_timeout: plan.request_timeout(),
+            listing: None,
+            caught_up_at: None,
+        }
     }
 
     /// Waits until a watched object or the cluster of the monitor changes.
@@ -59,6 +69,7 @@ impl Fetcher {
         };
         tokio::select! {
             () = object => {}
+            () = tokio::time::sleep(self.caught_up_at.map_or(Duration::MAX, clock::until)) => {}
             Ok(()) = self.cluster.changed() => {}
         }
     }
@@ -74,6 +85,7 @@ impl Fetcher {
     ///
     /// Returns an error if the data can't be fetched.
     pub(super) async fn fetch(&mut self, source: &Source) -> Result<Option<Vec<Subject>>, String> {
+        self.caught_up_at = None;
         // Rendered each time, because the result can be too large to keep it for the whole run.
         match render(source, &self.ctx.scope)? {
             Source::Resource(it) => {
@@ -107,7 +119,9 @@ impl Fetcher {
         let MonitorCluster { name: cluster_name, connection: cluster } = self.cluster.borrow_and_update().clone();
         let Some(mut cluster) = cluster? else { return Ok(None) };
         // A watch keeps the last known objects during an outage. Other clusters have a health check.
-        if !cluster.is_remote && cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME) {
+        let interrupted_at = cluster.pods.interrupted_at().filter(|_| !cluster.is_remote);
+        self.caught_up_at = interrupted_at.map(|at| at + CATCH_UP_TIME).filter(|at| clock::now() < *at);
+        if self.caught_up_at.is_some() {
             return Err("the operator can't watch its API server".into());
         }
         if !self.listing.as_ref().is_some_and(|listing| listing.belongs_to(&cluster.watches)) {

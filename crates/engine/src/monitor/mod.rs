@@ -184,6 +184,12 @@ fn update_alerts(
         let cluster = resolve_cluster(monitor, roles).and_then(|name| context.observations.unreachable_cluster(&name));
         let outage_at = cluster.and_then(|cluster| cluster.outage.as_ref()).map_or(*since, |outage| outage.start);
         let since = outage_at.trunc_subsecs(3).clamp(*since - clusters::MAX_DETECTION_TIME, *since);
+        // An outage of the operator's API server already counts as downtime.
+        let since = context
+            .observations
+            .interrupted_at
+            .filter(|at| *at <= context.now)
+            .map_or(since, |at| since.max(at.trunc_subsecs(3)));
         active.push((monitor_failed, String::new(), ActiveCondition { since, cause: cause.clone() }));
     }
     // Until the first evaluation after a swap of roles, the observation is about the other cluster.
@@ -495,7 +501,8 @@ pub(super) fn delays_conditions<'a>(
         || find_failure(section, conditions, context).is_some() && !context.has_reached(due_at + EVALUATION_TIMEOUT)
 }
 
-/// Returns a reason and a message if conditions read a monitor of objects that has failed. It lacks the latest changes of its objects.
+/// Returns a reason and a message if a condition reads a failed `resource` or `podHealth` monitor. Such a monitor lacks the latest changes
+/// to its objects.
 pub(super) fn find_failure<'a>(
     section: &SectionContext<'_>,
     conditions: &(impl Iterator<Item = &'a Condition> + Clone),

@@ -188,6 +188,25 @@ fn downtime_during_failure_of_monitor_counts_once() {
 }
 
 #[test]
+fn failure_of_monitor_during_outage_counts_once() {
+    let mut monitors = two_monitors();
+    monitors[0]["alerts"][0]["policy"] = "FailCycle".into();
+    let mut world = start(json!({"cycles": 1, "cycleTimeout": "2h", "monitors": monitors}));
+    world.evaluate(1, Some(1.0));
+    // The operator can't write the status until the outage has ended.
+    world
+        .monitors
+        .values_mut()
+        .take(1)
+        .for_each(|it| _ = it.update(at(2), Err(MonitorError("no answer".into())), true));
+    world.interrupted_at = Some(at(60 * 20));
+    (1..5).for_each(|seconds| world.evaluate(60 * 20 + seconds, None));
+    world.evaluate(60 * 20 + 5, Some(1.0));
+    let status = world.run_for(HOUR * 2);
+    assert!(status.message.contains("could not be evaluated for 33% of the run"), "{}", status.message);
+}
+
+#[test]
 fn alert_of_service_on_named_cluster_fires() {
     let http = json!({"service": {"name": "shop", "port": 80}});
     let alerts = json!([{"name": "High", "when": "value > 10.0"}]);
