@@ -13,7 +13,7 @@ use soak_api::{
 };
 use soak_plan::{Effect, ObjectEventType, Plan, observations::CATCH_UP_TIME, plan::StepPlan};
 
-/// Time for which a check shows that a cluster responds.
+/// Duration for which a successful check of a cluster remains valid.
 const CHECK_VALIDITY: TimeDelta = TimeDelta::seconds(1);
 /// Maximum time in which the operator notices that a cluster hangs.
 pub(super) const MAX_DETECTION_TIME: TimeDelta = TimeDelta::seconds(25);
@@ -28,7 +28,7 @@ pub(super) fn resolve_role(name: &str, roles: &BTreeMap<String, String>) -> Stri
     roles.get(name).cloned().unwrap_or_else(|| name.to_owned())
 }
 
-/// Returns whether the watches of a reachable cluster may not have reported the state at the time `at` yet. The watches of a cluster that
+/// Returns whether the watches of a reachable cluster may still show a state older than `at`. The watches of a cluster that
 /// hangs keep their last state without an error, so this requests a check of the cluster if necessary.
 pub(super) fn may_be_behind(name: &str, at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
     let Some(cluster) = context.observations.clusters.get(name).filter(|cluster| cluster.reachable) else {

@@ -182,8 +182,8 @@ impl InjectionCache {
         self.inner.lock().writes_pending_until.get(&index).copied().unwrap_or(self.created_at + LOST_WRITE_TTL)
     }
 
-    /// Returns the value for [`FaultContext::has_patched`](soak_actions::faults::FaultContext::has_patched). If the revert started at
-    /// `started_at` in an earlier process, that process may have patched the target.
+    /// Returns the value for [`FaultContext::has_patched`](soak_actions::faults::FaultContext::has_patched). `started_at` is the start
+    /// time of the revert. If the operator has restarted since then, the target may already be patched.
     pub(super) fn has_patched(&self, index: usize, started_at: Option<DateTime<Utc>>) -> Arc<AtomicBool> {
         let is_resumed = started_at.is_some_and(|at| at + CLOCK_PRECISION < clock::now() - self.created_at.elapsed());
         self.inner.lock().patched.entry(index).or_insert_with(|| Arc::new(is_resumed.into())).clone()

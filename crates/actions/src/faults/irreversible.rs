@@ -51,7 +51,7 @@ type Rejection = (&'static str, String);
 /// Returns why an object with this API version and kind can't be deleted and restored.
 fn check_restore(kind: (&str, &str), spec: &Value) -> Option<Rejection> {
     let problem = match kind {
-        // More users can read the journal than a Secret.
+        // Users who can't read the Secret may be able to read the journal.
         ("v1", "Secret") => {
             let problem =
                 "the data of a Secret must not be stored in the injection's status; delete it without restore";
@@ -131,7 +131,7 @@ fn has_manual_endpoints(service: &Value) -> bool {
 fn contains_data(field: &FieldChange) -> bool {
     !field.path.starts_with("/metadata/")
         || field.path.ends_with(&LAST_APPLIED.replace('/', "~1"))
-        // The path is that of all annotations if the fault removes all of them.
+        // If the fault removes all annotations, the path is `/metadata/annotations`.
         || field.before.as_ref().is_some_and(|before| before.get(LAST_APPLIED).is_some())
 }
 

@@ -20,7 +20,7 @@ use soak_net::{
     cluster::access::Permission,
     request::{Request, RequestFailure, ServiceRequest, send},
 };
-use soak_plan::observations::StepResult;
+use soak_plan::{expr::Scope, observations::StepResult};
 
 const DEFAULT_EXPECTATION: &str = "response.status < 400";
 
@@ -111,15 +111,24 @@ fn parse_service(mut rendered: Value) -> Result<HttpService, String> {
 }
 
 fn evaluate_response(ctx: &StepContext<'_>, response: &Arc<Value>) -> StepResult {
-    let status = response["status"].as_u64().unwrap_or_default();
     let mut scope = ctx.scope.clone();
     scope.set("response", response.clone());
+    let mut result = check_response(ctx, response, &scope);
+    // A tolerated failure doesn't fail the cycle, so only checks can count it.
+    if result.failure.is_some() && ctx.step.continue_on_failure {
+        result.outputs = outputs::evaluate(ctx, &scope).flatten().collect();
+    }
+    result
+}
+
+fn check_response(ctx: &StepContext<'_>, response: &Value, scope: &Scope) -> StepResult {
+    let status = response["status"].as_u64().unwrap_or_default();
     let (holds, expected) = match &ctx.step.success_condition {
-        Some(expected) => (expected.evaluate(&scope).map_err(|error| error.to_string()), expected.source().to_owned()),
+        Some(expected) => (expected.evaluate(scope).map_err(|error| error.to_string()), expected.source().to_owned()),
         None => (Ok(status < 400), DEFAULT_EXPECTATION.to_owned()),
     };
     let problem = match holds {
-        Ok(true) => return outputs::finish(ctx, &scope),
+        Ok(true) => return outputs::finish(ctx, scope),
         Ok(false) => format!("`{expected}` is false"),
         Err(problem) => problem,
     };
@@ -127,16 +136,11 @@ fn evaluate_response(ctx: &StepContext<'_>, response: &Arc<Value>) -> StepResult
     let body = if body.is_empty() { String::new() } else { format!("; body: {body}") };
     let error = response["error"].as_str().map_or_else(String::new, |error| format!("; {error}"));
     let message = format!("status {status}: {problem}{error}{body}");
-    let result = if status >= 500 || status == 429 {
+    if status >= 500 || status == 429 {
         StepResult::transient(reason::UNEXPECTED_RESPONSE, message)
     } else {
         StepResult::failed(reason::UNEXPECTED_RESPONSE, message)
-    };
-    if !ctx.step.continue_on_failure {
-        return result;
     }
-    // The cycle doesn't fail, so only checks can count the bad response.
-    StepResult { outputs: outputs::evaluate(ctx, &scope).flatten().collect(), ..result }
 }
 
 #[cfg(test)]

@@ -219,7 +219,7 @@ impl Evaluation<'_> {
                     "the phase ended before the recovery"
                 }
                 _ => {
-                    "the step failed or was killed before it returned the output, or the output was not a finite number or a histogram"
+                    "the output was missing (the step failed or was killed) or invalid (must be a finite number or a histogram)"
                 }
             };
             return Some(format!("; in {unusable} of the cycles, {cause}"));

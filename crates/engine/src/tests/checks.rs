@@ -600,7 +600,7 @@ fn lost_output_of_killed_step_prevents_success() {
     let world = World::new(spec(3, check(json!({"statistic": "Sum", "max": 0}))));
     let killed = StepResult { exit_code: Some(137), ..StepResult::succeeded() };
     let status = execute_with(world, |cycle, _| if cycle == 1 { returning(json!({"x": 0})) } else { killed.clone() });
-    expect(&status, RunPhase::Inconclusive, "in 2 of the cycles, the step failed or was killed");
+    expect(&status, RunPhase::Inconclusive, "in 2 of the cycles, the output was missing");
 }
 
 #[test]
@@ -609,7 +609,11 @@ fn tolerated_failure_without_output_prevents_success() {
     spec["phases"][0]["steps"][0]["continueOnFailure"] = true.into();
     let timeout = StepResult::failed(reason::TIMEOUT, "");
     let result = |cycle, _: &str| if cycle == 1 { returning(json!({"x": 0})) } else { timeout.clone() };
-    expect(&execute_with(World::new(spec), result), RunPhase::Inconclusive, "in 2 of the cycles, the step failed");
+    expect(
+        &execute_with(World::new(spec), result),
+        RunPhase::Inconclusive,
+        "in 2 of the cycles, the output was missing",
+    );
 }
 
 #[test]

@@ -198,13 +198,13 @@ impl ConnectionTask {
         }
     }
 
-    /// Checks a connection, and passes it to the runs if it leads to a new cluster.
+    /// Checks a connection. If the connection leads to a new cluster, passes that cluster to the runs.
     async fn check(&self, connection: &mut Connection, requests: &Arc<Notify>) -> ConnectionHealth {
         let health = self.check_health(&connection.client).await;
         if !health.is_reachable {
             return health;
         }
-        // A server that returns its version has loaded the roles.
+        // A server that returns its version has loaded its RBAC rules.
         match connection.identity(health.version.is_some()).await {
             Ok(identity) if connection.published_identity.as_ref().is_some_and(|it| is_same_cluster(it, &identity)) => {
             }

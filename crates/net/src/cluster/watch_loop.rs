@@ -173,6 +173,29 @@ mod tests {
         );
     }
 
+    /// The watch can resume without an event, so its receiver would never learn that it has caught up.
+    #[tokio::test(start_paused = true)]
+    async fn watch_lists_again_after_single_failure() {
+        let mut has_failed = false;
+        let serve = move |request: http::Request<kube::client::Body>| {
+            let is_watch = request.uri().to_string().contains("watch=true");
+            let fails = is_watch && !std::mem::replace(&mut has_failed, true);
+            async move {
+                let (code, body) = match (is_watch, fails) {
+                    (false, _) => (200, r#"{"metadata": {"resourceVersion": "1"}, "items": []}"#),
+                    (true, true) => (503, r#"{"kind": "Status", "status": "Failure", "code": 503}"#),
+                    (true, false) => std::future::pending().await,
+                };
+                http::Response::builder().status(code).body(kube::client::Body::from(format!("{body}\n").into_bytes()))
+            }
+        };
+        let api = Api::<k8s_openapi::api::core::v1::Pod>::all(kube::Client::new(tower::service_fn(serve), "n"));
+        let (selection, mut lists) = (WatchSelector { lists_after_outage: true, ..WatchSelector::default() }, 0);
+        let watch = watch_objects(api, selection, |event| lists += usize::from(matches!(event, Ok(Event::InitDone))));
+        assert!(tokio::time::timeout(MAX_BACKOFF, watch).await.is_err());
+        assert_eq!(lists, 2);
+    }
+
     #[tokio::test(start_paused = true)]
     async fn watch_lists_again_after_confirmed_denial() {
         let allowed_at = tokio::time::Instant::now() + MAX_BACKOFF;
