@@ -25,10 +25,20 @@ use soak_plan::{
 /// namespace, it is created in the injection's namespace. A dry run checks the manifest.
 pub(super) async fn entry(
     ctx: &FaultContext<'_>,
-    mut manifest: Value,
+    manifest: Value,
     index: usize,
     affected_object: Option<ObjectRef>,
 ) -> Result<JournalEntry, InjectionError> {
+    Ok(entry_with_preview(ctx, manifest, index, affected_object).await?.0)
+}
+
+/// Returns the same as [`entry`], and the object as the API server would store it.
+pub(super) async fn entry_with_preview(
+    ctx: &FaultContext<'_>,
+    mut manifest: Value,
+    index: usize,
+    affected_object: Option<ObjectRef>,
+) -> Result<(JournalEntry, DynamicObject), InjectionError> {
     let text = |manifest: &Value, pointer: &str| manifest.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
     let name = text(&manifest, "/metadata/name").unwrap_or_else(|| object_name(ctx, index));
     let namespace = text(&manifest, "/metadata/namespace").unwrap_or_else(|| ctx.injection.namespace.clone());
@@ -67,8 +77,8 @@ pub(super) async fn entry(
     if let Some(spec) = manifest.get_mut("spec").and_then(Value::as_object_mut).filter(|_| object.kind == "Job") {
         spec.remove("ttlSecondsAfterFinished");
     }
-    match target.create(&manifest, WriteMode::DryRun).await {
-        Ok(_) => {}
+    let preview = match target.create(&manifest, WriteMode::DryRun).await {
+        Ok(preview) => preview,
         Err(failure) if failure.class == Class::AlreadyExists => {
             return Err(InjectionError::permanent(
                 reason::ALREADY_EXISTS,
@@ -76,12 +86,13 @@ pub(super) async fn entry(
             ));
         }
         Err(failure) => return Err(failure.into()),
-    }
-    Ok(JournalEntry {
+    };
+    let entry = JournalEntry {
         target: affected_object.unwrap_or_else(|| object.clone()),
         revert: RevertAction::Created(FaultObject { object, manifest }),
         ..JournalEntry::default()
-    })
+    };
+    Ok((entry, preview))
 }
 
 /// Returns a name that is unique to the injection.
@@ -186,6 +197,8 @@ fn workload_phase(object: &DynamicObject) -> Option<&str> {
     let has_pods =
         ["ready", "succeeded", "readyReplicas", "numberReady"].iter().any(|it| status[it].as_u64() > Some(0));
     match (types.api_version.as_str(), types.kind.as_str()) {
+        // The phase changes only some seconds later.
+        ("v1", "Pod") if find_failed_container(object).is_some() => Some("Failed"),
         ("v1", "Pod") => status["phase"].as_str(),
         ("batch/v1", "Job") if is_true("Failed") => Some("Failed"),
         ("batch/v1", "Job") if is_true("Complete") => Some("Succeeded"),
@@ -195,6 +208,14 @@ fn workload_phase(object: &DynamicObject) -> Option<&str> {
         }
         _ => None,
     }
+}
+
+/// Returns the state of a pod's container that has failed and won't restart.
+fn find_failed_container(pod: &DynamicObject) -> Option<&Value> {
+    let containers = pod.data["status"]["containerStatuses"].as_array()?;
+    let mut states = containers.iter().map(|container| &container["state"]["terminated"]);
+    let failed = states.find(|state| state["exitCode"].as_i64().is_some_and(|code| code != 0));
+    failed.filter(|_| pod.data["spec"]["restartPolicy"] == "Never")
 }
 
 /// Returns whether the fault of an object is active. A pod must run, and an object that creates pods must have a ready pod. If the effect
@@ -207,8 +228,8 @@ fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
         Some("Failed") => {
             let status = &object.data["status"];
             let of_job = status["conditions"].as_array().into_iter().flatten().find(|it| it["type"] == "Failed");
-            let cause =
-                of_job.unwrap_or(status)["reason"].as_str().map_or_else(String::new, |reason| format!(": {reason}"));
+            let mut sources = [of_job, Some(status), find_failed_container(object)].into_iter().flatten();
+            let cause = sources.find_map(|it| it["reason"].as_str()).map_or_else(String::new, |it| format!(": {it}"));
             EntryObservation::Failed {
                 reason: reason::INFRASTRUCTURE_ERROR.into(),
                 message: format!("{title} has failed{cause}"),
@@ -334,6 +355,20 @@ mod tests {
         assert_eq!(with(json!({"active": "yes"})), "Injected", "a missing field is not an error");
         assert!(with(json!({"active": "no", "errors": "7"})).contains("is not true yet"));
         assert!(with(json!({})).starts_with("successCondition: "));
+    }
+
+    #[test]
+    fn pod_has_failed_before_its_phase_changes() {
+        let container = json!({"state": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}});
+        let pod = json!({
+            "apiVersion": "v1", "kind": "Pod", "metadata": {}, "spec": {"restartPolicy": "Never"},
+            "status": {"phase": "Running", "containerStatuses": [container]},
+        });
+        let seen = evaluate_object("a", &serde_json::from_value(pod).unwrap());
+        assert!(
+            matches!(&seen, EntryObservation::Failed { message, .. } if message.ends_with("OOMKilled")),
+            "{seen:?}"
+        );
     }
 
     #[test]

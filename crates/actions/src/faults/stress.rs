@@ -14,9 +14,12 @@ use soak_api::{
     names::reason,
 };
 use soak_net::clock;
+use soak_plan::expr::parse_quantity;
 
 /// Time for the stress pod to start.
 const START_TIMEOUT: TimeDelta = TimeDelta::seconds(60);
+/// Memory and storage that the stress pod needs in addition to its load.
+const OVERHEAD_BYTES: u64 = 32 << 20;
 
 impl FaultKind for StressFault {
     const PERMISSIONS: &'static str = "`get`, `list`, `create` and `delete` on `pods`";
@@ -41,7 +44,15 @@ impl FaultKind for StressFault {
             let mut manifest = pod_manifest(self, image, node, &until.to_rfc3339_opts(SecondsFormat::Millis, true));
             manifest["metadata"] = json!({"namespace": target.namespace});
             manifest["spec"]["activeDeadlineSeconds"] = json!((until - clock::now() + START_TIMEOUT).num_seconds());
-            entries.push(resource::entry(ctx, manifest, index, Some(object_ref(&target, pod))).await?);
+            let affected = Some(object_ref(&target, pod));
+            let (entry, preview) = resource::entry_with_preview(ctx, manifest.clone(), index, affected.clone()).await?;
+            entries.push(match raise_limits(self, &preview.data["spec"]["containers"][0]["resources"]) {
+                None => entry,
+                Some(resources) => {
+                    manifest["spec"]["containers"][0]["resources"] = resources;
+                    resource::entry(ctx, manifest, index, affected).await?
+                }
+            });
         }
         // One stress pod per node is enough.
         let mut nodes = BTreeSet::new();
@@ -53,6 +64,25 @@ impl FaultKind for StressFault {
         });
         Ok(entries)
     }
+}
+
+/// Returns the resources of the stress container with higher limits, or `None` if its limits allow the load. Default limits come from a
+/// `LimitRange`.
+#[expect(clippy::cast_precision_loss, reason = "the amounts have fewer than 52 bits")]
+fn raise_limits(fault: &StressFault, resources: &Value) -> Option<Value> {
+    let amount = |quantity: &Option<String>| Some(bytes(quantity.as_deref()?)? + OVERHEAD_BYTES);
+    let mut raised = None;
+    for (name, needed) in [
+        ("cpu", fault.cpu_workers.map(u64::from)),
+        ("memory", amount(&fault.memory)),
+        ("ephemeral-storage", amount(&fault.ephemeral_storage)),
+    ] {
+        let limit = resources["limits"][name].as_str().and_then(parse_quantity);
+        if let Some(needed) = needed.filter(|needed| limit.is_some_and(|limit| limit < *needed as f64)) {
+            raised.get_or_insert_with(|| resources.clone())["limits"][name] = needed.to_string().into();
+        }
+    }
+    raised
 }
 
 fn pod_manifest(fault: &StressFault, image: &str, node: &str, until: &str) -> Value {
@@ -100,6 +130,15 @@ mod tests {
     use super::*;
     use crate::helper;
     use crate::pod_security::violations;
+
+    #[test]
+    fn default_limits_do_not_reduce_load() {
+        let fault = StressFault { cpu_workers: Some(2), memory: Some("64Mi".into()), ephemeral_storage: None };
+        let defaults = json!({"limits": {"cpu": "100m", "memory": "1Gi"}, "requests": {"cpu": "50m"}});
+        let raised = raise_limits(&fault, &defaults).unwrap();
+        assert_eq!(raised, json!({"limits": {"cpu": "2", "memory": "1Gi"}, "requests": {"cpu": "50m"}}));
+        assert_eq!((raise_limits(&fault, &raised), raise_limits(&fault, &json!({}))), (None, None));
+    }
 
     #[test]
     fn stress_command_is_valid_for_operator_binary() {

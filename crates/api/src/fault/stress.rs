@@ -8,8 +8,8 @@ use super::{FaultLifetime, FaultSpec};
 const QUANTITY: &str = "^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$";
 
 /// Fault that uses CPU, memory or disk on the node of a pod. A separate pod in the namespace of the target generates the load. If the
-/// operator is down, the
-/// pod terminates by itself up to a minute after the duration.
+/// default limits of the namespace are too low for the load, the pod gets higher limits. If the operator is down, the pod terminates by
+/// itself up to a minute after the duration.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
