@@ -7,7 +7,10 @@ use soak_api::{
     status::{Failure, Outcome, OutputValue, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
     step::Action,
 };
-use soak_plan::{Plan, classify::is_infrastructure};
+use soak_plan::{
+    Plan,
+    classify::{is_infrastructure, is_interruption},
+};
 
 /// Returns the injections and `inject` steps of some phases of a section.
 fn injections<'a>(
@@ -42,8 +45,11 @@ pub(super) fn check_effects(plan: &Plan, section: &SectionStatus) -> Option<Fail
 
 /// Returns the name of the injection that was active while the failed step ran. Without a failed step, the whole failed phase counts.
 pub(super) fn explain(plan: &Plan, section: &SectionStatus, failure: &Failure) -> Option<String> {
-    let phase =
-        section.phases.iter().find(|phase| phase.outcome == Some(Outcome::Failed) && !is_infrastructure(failure))?;
+    // After an interruption, the failure of a `finally` phase is not that of the section.
+    if is_infrastructure(failure) || is_interruption(failure) {
+        return None;
+    }
+    let phase = section.phases.iter().find(|phase| phase.outcome == Some(Outcome::Failed))?;
     let failed = phase.steps.iter().filter(|step| step.state == StepState::Failed && !step.tolerated);
     let (from, until) = match failed.min_by_key(|step| step.failed_at()) {
         Some(step) => (step.started_at?, step.finished_at?),
