@@ -98,16 +98,14 @@ impl Loader<'_> {
     async fn add_last_runs(&mut self, count: usize) -> Result<(), Problem> {
         let namespace = self.task_ctx.run.namespace().unwrap_or_default();
         let mut unfinished = None;
-        for name in fair::with_memory_for(namespace.clone(), self.list_schedule()).await? {
+        for (name, is_older) in fair::with_memory_for(namespace.clone(), self.list_schedule()).await? {
             let add = async {
-                let run = self.runs.get_opt(&name).await?;
-                if run.as_ref().and_then(|run| run.status.as_ref()).is_some_and(baseline::may_start_baseline) {
+                let Some(mut run) = self.runs.get_opt(&name).await? else { return Ok(()) };
+                let status = run.status.get_or_insert_default();
+                if baseline::may_start_baseline(status, is_older) {
                     unfinished = Some(name.clone());
                 }
-                match run.filter(|run| run.status.as_ref().is_some_and(baseline::is_candidate)) {
-                    Some(run) => self.add_run(run).await,
-                    None => Ok(()),
-                }
+                if baseline::is_candidate(status) { self.add_run(run).await } else { Ok(()) }
             };
             match fair::with_memory_for(namespace.clone(), Box::pin(add)).await {
                 Err(Problem::Lost(problem)) if self.data.rejection.is_none() => {
@@ -123,15 +121,16 @@ impl Loader<'_> {
                 break;
             }
         }
-        if let Some(name) = unfinished.filter(|_| self.data.runs.is_empty() && !self.data.is_lost) {
+        // This affects only the checks whose metric no earlier run has measured.
+        if let Some(name) = unfinished.filter(|_| !self.data.is_lost) {
             self.data.rejection = Some(format!("run {name} had not finished when this run read its baseline"));
             self.data.is_lost = true;
         }
         Ok(())
     }
 
-    /// Returns the names of the other runs of the schedule, newest first.
-    async fn list_schedule(&self) -> Result<Vec<String>, Problem> {
+    /// Returns the names of the other runs of the schedule, newest first, and whether each is older than this run.
+    async fn list_schedule(&self) -> Result<Vec<(String, bool)>, Problem> {
         // The cache contains no labels.
         let own = self.runs.get_metadata(&self.task_ctx.run.name_any()).await?;
         let schedule = own.labels().get(label::SCHEDULE).ok_or_else(|| {
@@ -144,7 +143,8 @@ impl Loader<'_> {
             runs.extend(others.map(|run| (run.creation_timestamp(), run.name_any())));
         }
         runs.sort();
-        Ok(runs.into_iter().rev().take(MAX_READ).map(|(_, name)| name).collect())
+        let own = (own.creation_timestamp(), own.name_any());
+        Ok(runs.iter().rev().take(MAX_READ).map(|run| (run.1.clone(), *run < own)).collect())
     }
 
     async fn add_run(&mut self, run: SoakRun) -> Result<(), Problem> {

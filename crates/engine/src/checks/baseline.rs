@@ -18,9 +18,11 @@ pub fn is_candidate(status: &SoakRunStatus) -> bool {
     History::of(status.phase, &status.reason) == History::Successful
 }
 
-/// Returns whether an unfinished run can still start the baseline. A run that overlaps it must not start another one.
-pub fn may_start_baseline(status: &SoakRunStatus) -> bool {
-    !status.phase.is_final() && status.validated && status.checks.as_ref().is_some_and(|it| !it.baseline.is_lost)
+/// Returns whether an unfinished run can still start the baseline. A run that overlaps it must not start another one. Among runs that are
+/// not validated yet, the oldest one comes first.
+pub fn may_start_baseline(status: &SoakRunStatus, is_older: bool) -> bool {
+    let is_eligible = status.checks.as_ref().is_some_and(|checks| !checks.baseline.is_lost);
+    !status.phase.is_final() && if status.validated { is_eligible } else { is_older }
 }
 
 /// Returns whether later runs of a schedule can need a run as their baseline. Only the history limit of the schedule deletes such a run.

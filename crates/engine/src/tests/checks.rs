@@ -268,7 +268,10 @@ fn only_one_of_overlapping_runs_starts_baseline() {
         let data = BaselineData { is_lost, ..BaselineData::default() };
         world.validation = Some(Validation::AcceptedWithBaseline(Box::new(data)));
         world.settle();
-        assert_eq!(baseline::may_start_baseline(&world.status()), !is_lost);
+        assert_eq!(baseline::may_start_baseline(&world.status(), false), !is_lost);
+    }
+    for is_older in [false, true] {
+        assert_eq!(baseline::may_start_baseline(&SoakRunStatus::default(), is_older), is_older);
     }
 }
 
@@ -355,6 +358,23 @@ fn fault_of_finally_phase_does_not_explain_earlier_failure() {
     }
     let counts = world.run_for(HOUR).cycles;
     assert_eq!((counts.failed, counts.failures_during_faults), (1, 0));
+}
+
+#[test]
+fn fault_does_not_explain_abort() {
+    let fault = json!({"name": "kill", "inject": {"template": {"target": {"name": "web"}, "podKill": {}}}});
+    let world = World::new(spec_with_steps(json!([fault])));
+    let (now, outputs) = (world.now, json!({"injectedAt": world.now}));
+    let step =
+        json!({"name": "kill", "state": "Failed", "startedAt": now, "finishedAt": now + HOUR, "outputs": outputs});
+    let mut phase = crate::phase::new(&world.plan().phases[0], now);
+    (phase.outcome, phase.steps) = (Some(Outcome::Failed), vec![serde_json::from_value(step).unwrap()]);
+    let section = json!({"section": "Cycle", "cycle": 1, "startedAt": now, "deadline": now, "phases": [phase]});
+    let section = serde_json::from_value(section).unwrap();
+    for (reason, is_explained) in [(reason::NOT_RECOVERED, true), (reason::ABORTED, false)] {
+        let failure = soak_api::status::Failure { reason: reason.into(), ..Default::default() };
+        assert_eq!(crate::faults::explain(world.plan(), &section, &failure).is_some(), is_explained);
+    }
 }
 
 #[test]
