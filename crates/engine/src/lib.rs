@@ -146,6 +146,11 @@ impl<'a> Context<'a> {
         self.observations.interrupted_at.map(|at| at + CATCH_UP_TIME).filter(|until| *until > self.now)
     }
 
+    /// Returns the time at which the latest restart of the operator, or the latest outage of its API server, ended.
+    fn resumed_at(&self) -> Option<DateTime<Utc>> {
+        self.observations.since.max(self.observations.interrupted_at)
+    }
+
     /// Counts conditions that are about to be evaluated. Returns false if the next decision must evaluate them.
     fn may_evaluate(&mut self, conditions: usize) -> bool {
         if conditions > 0 && self.evaluated_conditions >= MAX_CONDITIONS {

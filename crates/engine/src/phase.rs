@@ -59,6 +59,7 @@ pub(super) fn new(plan: &PhasePlan, at: DateTime<Utc>) -> PhaseStatus {
         outcome: None,
         failure: None,
         was_suspended: false,
+        had_outage: false,
         steps: plan
             .steps
             .iter()

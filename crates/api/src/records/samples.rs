@@ -100,6 +100,7 @@ pub(super) fn section() -> SectionStatus {
         outcome,
         failure: (outcome != Some(Outcome::Succeeded)).then(failure),
         was_suspended: false,
+        had_outage: false,
         steps,
     };
     SectionStatus {

@@ -258,6 +258,9 @@ pub struct PhaseStatus {
     /// Whether the run was suspended before all steps of the phase had started.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_suspended: bool,
+    /// Whether the operator was down or could not reach its API server during the phase.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub had_outage: bool,
     /// State of each step, in the order of the spec.
     pub steps: Vec<StepStatus>,
 }

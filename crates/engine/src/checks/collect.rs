@@ -15,6 +15,9 @@ use soak_plan::{
     plan::{CheckPlan, MetricSource},
 };
 
+/// Encoded form of optional samples that are `None`.
+const UNSET: &str = "-";
+
 /// Samples of a check.
 #[derive(Default)]
 pub(super) struct CheckSamples {
@@ -25,6 +28,8 @@ pub(super) struct CheckSamples {
     pub(super) problems: Samples,
     /// Samples of `values`, plus the maximum possible duration of each unmeasured recovery. `None` if all recoveries were measured.
     pub(super) worst_case: Option<Samples>,
+    /// Samples of `values`, except for the durations that include an outage of the operator. `None` if there was no outage.
+    pub(super) without_outages: Option<Samples>,
 }
 
 impl CheckSamples {
@@ -39,14 +44,15 @@ impl CheckSamples {
     }
 
     fn decode(encoded: &[String]) -> Self {
-        let mut all = encoded.iter().map(|text| Samples::from_text(text));
-        let [values, divisors, problems] = std::array::from_fn(|_| all.next().unwrap_or_default());
-        Self { values, divisors, problems, worst_case: all.next() }
+        let part = |index: usize| encoded.get(index).filter(|text| *text != UNSET).map(|text| Samples::from_text(text));
+        let [values, divisors, problems] = std::array::from_fn(|index| part(index).unwrap_or_default());
+        Self { values, divisors, problems, worst_case: part(3), without_outages: part(4) }
     }
 
     pub(super) fn encode(&self) -> Vec<String> {
-        let all = [&self.values, &self.divisors, &self.problems].into_iter().chain(&self.worst_case);
-        all.map(Samples::to_text).collect()
+        let Self { values, divisors, problems, worst_case, without_outages } = self;
+        let all = [Some(values), Some(divisors), Some(problems), worst_case.as_ref(), without_outages.as_ref()];
+        all.into_iter().map(|samples| samples.map_or_else(|| UNSET.to_owned(), Samples::to_text)).collect()
     }
 
     /// Returns the number of thresholds, including accepted ones, that a `Min`, `Max` or `Sum` check has crossed. Other checks return 0.
@@ -75,6 +81,11 @@ impl CheckSamples {
                 if !unmeasured.is_empty() || self.worst_case.is_some() {
                     unmeasured.merge(&values);
                     self.worst_case.get_or_insert_with(|| self.values.clone()).record(at, &unmeasured);
+                }
+                if includes_outage(&check.metric.source, cycle) && !values.is_empty() {
+                    self.without_outages.get_or_insert_with(|| self.values.clone());
+                } else if let Some(without_outages) = &mut self.without_outages {
+                    without_outages.record(at, &values);
                 }
                 self.values.record(at, &values);
             }
@@ -156,6 +167,15 @@ fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> O
         MetricSource::Monitor(_) | MetricSource::Usage { .. } => None,
     };
     Some(value.map(Sketch::of).unwrap_or_default())
+}
+
+/// Returns whether a metric is a duration that includes an outage of the operator.
+fn includes_outage(source: &MetricSource, cycle: &SectionStatus) -> bool {
+    cycle.phases.iter().filter(|phase| phase.had_outage).any(|phase| match source {
+        MetricSource::Cycle => true,
+        MetricSource::Phase(name) => phase.name == *name,
+        _ => false,
+    })
 }
 
 /// Returns how long an injection waited for a recovery that did not happen. Returns `None` if the phase of the step ended first.

@@ -88,7 +88,7 @@ struct Evaluation<'a> {
 impl Evaluation<'_> {
     fn compare(&self, range: Range) -> CheckResult {
         let CheckPlan { name, metric, statistic, min_samples, .. } = self.check;
-        let CheckSamples { values, problems, .. } = &self.samples;
+        let CheckSamples { values, problems, without_outages, .. } = &self.samples;
         let counts_evaluations = self.monitor.is_some() && *statistic == Statistic::FailureRate;
         let mut count = if counts_evaluations { problems.count() } else { values.count() };
         let measured = self.measure(values, range).filter(|_| count >= *min_samples);
@@ -104,6 +104,8 @@ impl Evaluation<'_> {
         let finite = |number: f64| number.is_finite().then_some(number);
         let part = |select: fn(&Measurement) -> f64| measured.as_ref().and_then(|it| finite(select(&it.measurement)));
         let is_baseline = *statistic == Statistic::Change && count >= *min_samples && self.describe_gaps().is_none();
+        // An outage would raise the baseline, and hide a later regression.
+        let mean = || finite(without_outages.as_ref().unwrap_or(values).mean(self.confidence)?.value);
         let evidence = Evidence {
             metric: metric.name.clone(),
             statistic: Some(*statistic),
@@ -113,7 +115,7 @@ impl Evaluation<'_> {
             min: finite(range.min),
             max: finite(range.max),
             samples: count,
-            mean: is_baseline.then(|| finite(values.mean(self.confidence)?.value)).flatten(),
+            mean: is_baseline.then(mean).flatten(),
             accepted: false,
         };
         CheckResult { status: CheckStatus { name: name.clone(), outcome, message }, evidence }
@@ -193,12 +195,24 @@ impl Evaluation<'_> {
             measurement.compare(range, self.needs_proof),
             self.describe_gaps().or_else(|| self.describe_worst_case(range)),
         ) {
-            (Verdict::Failed, _) => (Outcome::Failed, String::new()),
+            (Verdict::Failed, _) => {
+                self.describe_outages(range).map_or((Outcome::Failed, String::new()), |it| (Outcome::Inconclusive, it))
+            }
             (_, Some(gaps)) => (Outcome::Inconclusive, gaps),
             (Verdict::Inconclusive, None) => (Outcome::Inconclusive, "; the interval contains the threshold".into()),
             (Verdict::Passed, None) if is_within => (Outcome::Succeeded, String::new()),
             (Verdict::Passed, None) => (Outcome::Succeeded, "; the difference is too small to measure".into()),
         }
+    }
+
+    /// Returns the end of a message if a check would not fail without the durations that include an outage of the operator.
+    fn describe_outages(&self, range: Range) -> Option<String> {
+        let without_outages = self.samples.without_outages.as_ref()?;
+        let verdict = self.measure(without_outages, range).map(|it| it.measurement.compare(range, self.needs_proof));
+        let count = self.samples.values.count().saturating_sub(without_outages.count());
+        (verdict != Some(Verdict::Failed)).then(|| {
+            format!("; in {count} of the cycles, the duration includes a time in which the operator was down or could not reach the API server")
+        })
     }
 
     /// Returns the end of a message if the recoveries that were not measured could change the outcome.

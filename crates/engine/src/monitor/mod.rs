@@ -154,8 +154,7 @@ fn measure_downtime(alerts: &mut Alerts, context: &mut Context<'_>) {
     if alerts.renew_at.is_some_and(|at| !context.has_reached(at)) {
         return;
     }
-    let resumed_at = context.observations.since.max(context.observations.interrupted_at);
-    if let Some((due_at, resumed_at)) = alerts.renew_at.zip(resumed_at) {
+    if let Some((due_at, resumed_at)) = alerts.renew_at.zip(context.resumed_at()) {
         let downtime = (resumed_at.min(context.now) - due_at).num_milliseconds().max(0);
         alerts.downtime_milliseconds = alerts.downtime_milliseconds.saturating_add(downtime);
         // The duration of an ongoing monitor failure includes the downtime, which must count only once.

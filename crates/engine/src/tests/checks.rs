@@ -681,3 +681,24 @@ fn threshold_that_no_request_can_exceed_is_rejected() {
     assert!(error("1s").is_some_and(|problem| problem.starts_with("must be below 900ms, the timeout of monitor m")));
     assert_eq!(error("3s"), None);
 }
+
+#[test]
+fn outage_of_operator_does_not_fail_check_of_duration() {
+    use RunPhase::{Failed, Inconclusive, Succeeded};
+    for metric in ["cycle", "phases.work"] {
+        // The first cycle takes 61 seconds, and the others take 1 second.
+        for (max, phase, part) in [
+            ("2m", Succeeded, "(3 samples)"),
+            ("10s", Inconclusive, "in 1 of the cycles, the duration includes a time in which the operator was down"),
+            ("500ms", Failed, "must be at most 500 ms"),
+        ] {
+            let mut world = World::new(spec(3, check(json!({"metric": metric, "statistic": "Max", "max": max}))));
+            while world.status().current_section.is_none() {
+                world.reconcile_until_crash(1);
+            }
+            world.now += TimeDelta::minutes(1);
+            world.restarted_at = Some(world.now);
+            expect(&execute_with(world, |_, _| StepResult::succeeded()), phase, part);
+        }
+    }
+}

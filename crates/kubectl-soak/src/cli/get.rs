@@ -475,6 +475,7 @@ mod tests {
             outcome,
             failure: None,
             was_suspended: false,
+            had_outage: false,
             steps,
         };
         let step = |name: &str, state, pod: Option<&str>| StepStatus {
