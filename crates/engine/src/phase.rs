@@ -234,18 +234,31 @@ fn is_phase_wanted(
     false
 }
 
-/// Returns whether the state of a background step is unknown. The step may have succeeded, or another client may have deleted its object.
-/// After the request to stop the step, neither would be visible.
+/// Returns whether the state of a background step is unknown or outdated. The step may have finished, or another client may have deleted its
+/// object. After the request to stop the step, neither would be visible.
 fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &mut Context<'_>) -> bool {
-    let is_unknown = |step: &StepStatus| {
+    let Some(finished_at) = phase.steps.iter().filter_map(|step| step.finished_at).max() else { return false };
+    let mut active = plan.steps.iter().zip(&phase.steps).filter(|(_, step)| step.state == StepState::Active);
+    active.any(|(step_plan, step)| {
+        // A stopped pod or injection still reports its result.
+        let keeps_result = matches!(step_plan.action, Action::Pod(_) | Action::Inject(_));
+        let mut due_at = finished_at;
+        if let Some(name) = step.cluster.as_deref().filter(|_| !keeps_result) {
+            let outage = context.observations.clusters.get(name).and_then(|cluster| cluster.outage.as_ref());
+            due_at = outage.map_or(due_at, |outage| due_at.max(outage.end));
+            // The timeout of the step limits the wait.
+            if step::describe_unreachable_cluster(step, context).is_some()
+                || clusters::may_be_behind(name, due_at, context)
+            {
+                return true;
+            }
+        }
         let observation = context.observations.steps.get(&attempt_key(plan, step, section));
-        step.state == StepState::Active
+        !step_plan.action.is_internal()
             && step.running_at.is_some()
             && matches!(observation, Some(StepObservation::Unknown | StepObservation::Searching))
-    };
-    let finished_at = phase.steps.iter().filter_map(|step| step.finished_at).max();
-    observed_steps(plan, phase).any(is_unknown)
-        && finished_at.is_some_and(|at| !context.has_reached(at + OBSERVATION_TIMEOUT))
+            && !context.has_reached(due_at + OBSERVATION_TIMEOUT)
+    })
 }
 
 /// Returns the number of conditions that a step evaluates if it starts now. A step that waits for its retry evaluates none.

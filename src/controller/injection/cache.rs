@@ -40,6 +40,8 @@ struct Inner {
     writes_pending_until: HashMap<usize, Instant>,
     /// Whether a revert may already have patched the target, by the index of the journal entry.
     patched: HashMap<usize, Arc<AtomicBool>>,
+    /// Whether the last check of the fault could not reach the cluster of the targets.
+    missed_last_check: bool,
     health: Option<RecoveryWatch>,
     /// Latest time at which the operator had no credentials to check the recovery.
     interrupted_at: Option<DateTime<Utc>>,
@@ -187,6 +189,15 @@ impl InjectionCache {
     pub(super) fn has_patched(&self, index: usize, started_at: Option<DateTime<Utc>>) -> Arc<AtomicBool> {
         let is_resumed = started_at.is_some_and(|at| at + CLOCK_PRECISION < clock::now() - self.created_at.elapsed());
         self.inner.lock().patched.entry(index).or_insert_with(|| Arc::new(is_resumed.into())).clone()
+    }
+
+    /// Records that the last check of the fault could not reach the cluster of the targets.
+    pub(super) fn record_missed_last_check(&self) {
+        self.inner.lock().missed_last_check = true;
+    }
+
+    pub(super) fn missed_last_check(&self) -> bool {
+        self.inner.lock().missed_last_check
     }
 
     /// Records that the operator can't check the recovery now.

@@ -216,14 +216,14 @@ impl InjectionReconciler<'_> {
         if let Ok(connected) = &cluster
             && !entries.is_empty()
         {
-            cluster =
-                match timeout(if reverts { CALL_DEADLINE } else { LAST_CHECK_TIMEOUT }, connected.confirm_identity())
-                    .await
-                {
-                    Ok(Ok(())) => cluster,
-                    Ok(Err(failure)) => Err(failure.message),
-                    Err(_) => Err("the cluster does not respond".into()),
-                };
+            let limit = if reverts { CALL_DEADLINE } else { LAST_CHECK_TIMEOUT };
+            cluster = match timeout(limit, connected.confirm_identity()).await {
+                Ok(result) => result.map_err(|failure| failure.message).and(cluster),
+                Err(_) => Err("the cluster does not respond".into()),
+            };
+        }
+        if cluster.is_err() && has_checked_fault && !reverts {
+            self.cache.record_missed_last_check();
         }
         let missing_cluster = match &cluster {
             Err(message) => Some(self.handle_missing_cluster(&identity.namespace, message).await),

@@ -55,7 +55,10 @@ impl StepKind for HttpStep {
             Ok(Ok(mut response)) => {
                 response["durationMilliseconds"] =
                     json!(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
-                evaluate_response(ctx, &Arc::new(response))
+                match find_gateway_error(ctx, self, &response).await {
+                    Some(result) => result,
+                    None => evaluate_response(ctx, &Arc::new(response)),
+                }
             }
             Ok(Err(RequestFailure { reason, message, transient: true })) => StepResult::transient(reason, message),
             Ok(Err(RequestFailure { reason, message, transient: false })) => StepResult::failed(reason, message),
@@ -80,6 +83,15 @@ impl StepKind for HttpStep {
         }
         vec![access.object_permission(proxy_verb(self.method.as_deref())).with_subresource("proxy")]
     }
+}
+
+/// Returns a failure if an error response can be from a gateway in front of the API server, and not from the Service.
+async fn find_gateway_error(ctx: &StepContext<'_>, step: &HttpStep, response: &Value) -> Option<StepResult> {
+    let status = response["status"].as_u64().filter(|status| step.service.is_some() && *status >= 400)?;
+    let failure = ctx.cluster.confirm_identity().await.err()?;
+    let message =
+        format!("the status {status} may not be from the Service, because its API server is unreachable: {failure}");
+    Some(StepResult::transient(reason::CLUSTER_UNREACHABLE, message))
 }
 
 enum HttpRequest {

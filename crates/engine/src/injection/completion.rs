@@ -121,6 +121,8 @@ impl InjectionMachine<'_> {
     pub(super) fn describe_early_end(&self) -> &'static str {
         if self.was_interrupted_after_deadline() {
             "while the operator was down, possibly before its deadline"
+        } else if self.observations.missed_last_check {
+            "while its cluster was unreachable, possibly before its deadline"
         } else {
             "before its deadline"
         }

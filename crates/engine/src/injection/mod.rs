@@ -575,9 +575,9 @@ impl InjectionMachine<'_> {
         let affected = self.status.journal.iter().filter_map(|entry| entry.injected_at).max();
         self.status.injected_at = self.status.injected_at.or(affected);
         self.report_revert();
-        // If the check after an interruption got no response, the revert that follows it shows whether the fault had ended.
-        if self.observations.has_checked_fault
-            && self.was_interrupted_after_deadline()
+        // If the last check got no response, the revert shows whether the fault had ended.
+        let follows_interruption = self.observations.has_checked_fault && self.was_interrupted_after_deadline();
+        if (follows_interruption || self.observations.missed_last_check)
             && self.status.termination_reason.is_empty()
             && self.status.journal.iter().all(|entry| entry.state == EntryState::Superseded)
         {

@@ -488,6 +488,38 @@ fn timeout_waits_for_watches_after_outage() {
     assert_eq!(world.advance_seconds(1).cycles.failed, 1);
 }
 
+#[test]
+fn background_step_is_not_stopped_until_its_cluster_returns() {
+    let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap"});
+    let resource = json!({"cluster": "far", "manifest": manifest, "successCondition": "false"});
+    let steps = json!([
+        {"name": "load", "background": true, "timeout": "10m", "resource": resource},
+        {"name": "pause", "sleep": {"duration": "5s"}},
+    ]);
+    for (returns, expected) in [(true, reason::CONDITION_FAILED), (false, reason::CLUSTER_UNREACHABLE)] {
+        let mut world = World::new(json!({
+            "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
+            "phases": [{"name": "work", "steps": steps}],
+        }));
+        while world.status().current_section.is_none() {
+            world.reconcile_until_crash(1);
+        }
+        let (load, cut_at) = (world.live_step(), world.now);
+        world.step_observations.insert(load.clone(), StepObservation::Running { since: None, message: String::new() });
+        world.settle();
+        world.clusters.insert("far".into(), unreachable());
+        world.advance_seconds(60);
+        if returns {
+            world.clusters.insert("far".into(), ClusterObservation { outage: Some(cut_at..world.now), ..reachable() });
+            world.advance_seconds(5);
+            assert_eq!(world.step("load").state, StepState::Active, "the watch can still have the old object");
+            world.finish_step(load, StepResult::failed(expected, ""));
+        }
+        let message = world.run_for(HOUR).message;
+        assert!(message.contains(&format!("{expected}: work: ")), "{message}");
+    }
+}
+
 fn behavior() -> impl Strategy<Value = Behavior> {
     prop_oneof![
         5 => Just(SUCCEEDS),

@@ -123,23 +123,14 @@ impl Cluster {
     }
 
     /// Checks that the URL of another cluster still leads to it. A load balancer can switch to a second cluster that accepts the same
-    /// credentials, and a gateway can report every object as missing. Without the permission to read `kube-system`, this checks nothing.
+    /// credentials, and a gateway can report every object as missing. Without the permission to read `kube-system`, this checks only that
+    /// an API server responds.
     ///
     /// # Errors
     ///
     /// Returns an error if the server doesn't respond, or responds as another cluster.
     pub async fn confirm_identity(&self) -> Result<(), ApiFailure> {
-        let Some((uid, _)) = self.identity.strip_prefix("uid:").and_then(|rest| rest.rsplit_once(',')) else {
-            return Ok(());
-        };
-        let failure = match self.find_namespace("kube-system").await {
-            Ok(Some(namespace)) if namespace.uid.as_deref() == Some(uid) => return Ok(()),
-            Err(failure) if failure.class == Class::Forbidden => return Ok(()),
-            Ok(_) => ApiFailure::definite(Class::Transient, "the URL of the cluster now leads to another server"),
-            Err(failure) => failure,
-        };
-        self.check_connection();
-        Err(failure)
+        confirm_identity(self.clients.operator(), &self.identity).await.inspect_err(|_| self.check_connection())
     }
 
     /// Requests a check of the connection, for example after a failed request.
@@ -165,7 +156,7 @@ impl Cluster {
         });
         Self {
             kinds: Arc::default(),
-            watches: Watches::new(clients.clone(), wake.clone(), on_failure.clone()),
+            watches: Watches::with_identity(identity, clients.clone(), wake.clone(), on_failure.clone()),
             pods: PodCache::new_remote(client, namespace, wake.clone(), on_failure),
             granted_permissions: Arc::default(),
             existing_accounts: Arc::default(),
@@ -177,6 +168,25 @@ impl Cluster {
     }
 }
 
+/// Checks that `client` reaches the cluster with this identity.
+async fn confirm_identity(client: &Client, identity: &str) -> Result<(), ApiFailure> {
+    let is_confirmed = match identity.strip_prefix("uid:").and_then(|rest| rest.rsplit_once(',')) {
+        None if identity == OPERATOR_CLUSTER => Ok(true),
+        None => client.apiserver_version().await.map(|_| true),
+        Some((uid, _)) => {
+            let namespace = Api::<Namespace>::all(client.clone()).get_metadata("kube-system").await;
+            namespace.map(|it| it.metadata.uid.as_deref() == Some(uid))
+        }
+    };
+    match is_confirmed.map_err(ApiFailure::from) {
+        Ok(true) | Err(ApiFailure { class: Class::Forbidden, .. }) => Ok(()),
+        Ok(false) | Err(ApiFailure { class: Class::NotFound, .. }) => {
+            Err(ApiFailure::definite(Class::Transient, "the URL of the cluster now leads to another server"))
+        }
+        Err(failure) => Err(failure),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use k8s_openapi::api::core::v1::Pod;
@@ -185,6 +195,15 @@ mod tests {
 
     use super::{kinds::Kind, *};
     use crate::fair;
+
+    #[tokio::test]
+    async fn gateway_that_finds_nothing_is_not_confirmed() {
+        let respond = |_: http::Request<Body>| async { http::Response::builder().status(404).body(Body::empty()) };
+        let client = Client::new(tower::service_fn(respond), "default");
+        for identity in ["uid:7,endpoint:1", "endpoint:1"] {
+            assert_eq!(confirm_identity(&client, identity).await.unwrap_err().class, Class::Transient);
+        }
+    }
 
     #[tokio::test]
     async fn cluster_with_other_uid_is_not_confirmed() {

@@ -63,6 +63,8 @@ struct SharedWatch {
 }
 
 struct Inner {
+    /// Identity of the cluster.
+    identity: Arc<str>,
     clients: ImpersonatingClients,
     wake: Wake,
     on_failure: OnWatchFailure,
@@ -89,12 +91,23 @@ pub struct Lease {
 }
 
 impl Watches {
-    /// Creates an object without watches. Must be called within a Tokio runtime.
+    /// Creates an object without watches for the operator's cluster. Must be called within a Tokio runtime.
     ///
     /// `wake` is called for each run that has a lease for a changed object, and `on_failure` for each failure of a watch.
     pub fn new(clients: ImpersonatingClients, wake: Wake, on_failure: OnWatchFailure) -> Self {
+        Self::with_identity(super::OPERATOR_CLUSTER, clients, wake, on_failure)
+    }
+
+    /// Creates an object without watches for the cluster with this identity.
+    pub(super) fn with_identity(
+        identity: &str,
+        clients: ImpersonatingClients,
+        wake: Wake,
+        on_failure: OnWatchFailure,
+    ) -> Self {
         Self {
             inner: Arc::new(Inner {
+                identity: identity.into(),
                 clients,
                 wake,
                 on_failure,
@@ -156,11 +169,11 @@ impl Watches {
             let api = kind.api(client, namespace);
             let types = TypeMeta { api_version: kind.resource.api_version.clone(), kind: kind.resource.kind.clone() };
             let page_size = self.inner.clients.impersonates().then_some(OPERATOR_CLUSTER_PAGE_SIZE);
-            let restart = self.inner.restart.clone();
+            let (restart, identity) = (self.inner.restart.clone(), Some(self.inner.identity.clone()));
+            let selection = WatchSelector { page_size, lists_after_outage: true, identity, ..WatchSelector::default() };
             let work = async move {
                 loop {
-                    let selection = WatchSelector { page_size, lists_after_outage: true, ..WatchSelector::default() };
-                    let followed = watch_objects(api.clone(), selection, |event| {
+                    let followed = watch_objects(api.clone(), selection.clone(), |event| {
                         if let Err(failure) = &event {
                             tracing::debug!(reason = failure.class.reason(), error = %failure, kind = types.kind, "watch failed; restarting it");
                             on_failure("shared", failure);

@@ -161,7 +161,9 @@ pub struct InjectionObservations {
     pub entries: BTreeMap<usize, EntryObservation>,
     /// Whether this reconcile has performed [`InjectionEffect::CheckFault`] after the deadline or an abort. An active fault has no state in `entries`.
     pub has_checked_fault: bool,
-    /// Whether this reconcile has performed [`InjectionEffect::CheckEffect`] after that.
+    /// Whether that check could not reach the cluster of the targets, in this reconcile or an earlier one.
+    pub missed_last_check: bool,
+    /// Whether this reconcile has performed [`InjectionEffect::CheckEffect`] after that check.
     pub has_checked_effect: bool,
     /// Time at which the condition in `spec.effect` was true.
     pub effect_observed_at: Option<DateTime<Utc>>,

@@ -436,6 +436,17 @@ fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
 }
 
 #[test]
+fn fault_that_client_ends_while_its_cluster_is_unreachable_is_not_complete() {
+    let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+    start_revert(&mut world);
+    for (missed_last_check, expected) in [(false, reason::RECOVERED), (true, reason::TARGET_MODIFIED)] {
+        let entries = [(0, EntryObservation::TargetModified { message: String::new() })].into();
+        let observations = InjectionObservations { entries, missed_last_check, ..InjectionObservations::default() };
+        assert_eq!(world.decide(&observations).status.reason, expected);
+    }
+}
+
+#[test]
 fn aborted_injection_keeps_reason_why_it_could_not_start() {
     for (fields, is_blocked) in [(json!({}), true), (json!({"startAt": "2030-01-01T00:00:00Z"}), false)] {
         let mut world = World::new(&crate::tests::world::merge(json!({"duration": "4s"}), fields));
