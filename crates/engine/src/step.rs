@@ -536,9 +536,9 @@ fn precedes_stop(step: &StepStatus, from: DateTime<Utc>, to: DateTime<Utc>) -> b
     !is_clock_behind && step.stop_requested_at.is_some_and(|stopped| to + NODE_CLOCK_TOLERANCE <= stopped)
 }
 
-/// Returns the failure of a pod that ran longer than its timeout, but ended before the operator stopped it.
+/// Returns the failure of a pod or Job that ran longer than its timeout, but ended before the operator stopped it.
 fn check_overrun(plan: &StepPlan, duration: TimeDelta) -> Option<Failure> {
-    let is_late = matches!(plan.action, Action::Pod(_)) && exceeds_timeout(plan, duration);
+    let is_late = matches!(plan.action, Action::Pod(_) | Action::Job(_)) && exceeds_timeout(plan, duration);
     is_late.then(|| Failure {
         reason: reason::TIMEOUT.into(),
         message: format!("ran for {} s, longer than its timeout of {}", duration.num_seconds(), plan.timeout),

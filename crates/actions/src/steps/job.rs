@@ -136,6 +136,7 @@ impl StepKind for JobStep {
                 handle.mark_existing();
                 super::create::unless_deleted(ctx, job, |job| {
                     let observation = evaluate_job(&job, ctx.stop_requested_at.is_some());
+                    let observation = unless_suspended(ctx, &job, observation);
                     if ctx.step.background && ctx.step.ready_condition.is_none() {
                         return require_pod(&job, observation);
                     }
@@ -201,6 +202,17 @@ fn is_created_by_run(ctx: &StepContext<'_>, job: &Value) -> bool {
     }
     let owners = metadata["ownerReferences"].as_array();
     owners.is_some_and(|owners| owners.iter().any(|owner| owner["uid"] == *ctx.run.uid))
+}
+
+/// Fails a background Job that another client has suspended after its start. Otherwise, a cycle could succeed without its load.
+fn unless_suspended(ctx: &StepContext<'_>, job: &Value, observation: StepObservation) -> StepObservation {
+    let must_run = ctx.step.background && ctx.has_started && ctx.stop_requested_at.is_none();
+    match observation {
+        StepObservation::Running { .. } if must_run && job["spec"]["suspend"] == true => {
+            StepObservation::Finished(StepResult::transient(reason::JOB_FAILED, "another client has suspended the Job"))
+        }
+        other => other,
+    }
 }
 
 /// Returns that a running Job is not ready until one of its pods is ready or has succeeded. Otherwise, a cycle could succeed without its load.
@@ -286,6 +298,19 @@ mod tests {
     async fn suspended_job_is_deleted_because_it_ignores_its_deadline() {
         assert_eq!(methods_that_stop(false).await, ["PATCH"]);
         assert_eq!(methods_that_stop(true).await, ["PATCH", "DELETE"]);
+    }
+
+    #[tokio::test]
+    async fn background_job_fails_if_it_is_suspended_after_its_start() {
+        let step = json!({"background": true, "job": {"spec": {"template": {"spec": {"containers": []}}}}});
+        let test = async |ctx: &StepContext<'_>| {
+            for (has_started, suspend, fails) in [(true, true, true), (true, false, false), (false, true, false)] {
+                let job = json!({"spec": {"suspend": suspend}});
+                let observation = unless_suspended(&StepContext { has_started, ..*ctx }, &job, running(""));
+                assert_eq!(matches!(observation, StepObservation::Finished(_)), fails, "{has_started} {suspend}");
+            }
+        };
+        with_step(step, |_, _| None, test).await;
     }
 
     #[test]

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use super::{
     StepKind,
-    context::{StartedStep, StepContext, StepHandle, retry_or_fail, running},
-    object::{PatchKind, WatchedObject, WriteMode, render_reference, watched_object},
+    context::{StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
+    object::{ObjectError, PatchKind, WatchedObject, WriteMode, render_reference, watched_object},
     outputs,
     permissions::ObjectAccess,
 };
@@ -14,7 +14,7 @@ use soak_api::{
     names::reason,
     step::{ResourceRef, ScaleStep},
 };
-use soak_net::cluster::access::Permission;
+use soak_net::cluster::{access::Permission, error::Class};
 use soak_plan::observations::{StepObservation, StepResult};
 
 /// Evaluates the number of replicas, which can be a number or a string.
@@ -33,6 +33,11 @@ fn render_replicas(ctx: &StepContext<'_>, step: &ScaleStep) -> Result<i64, StepR
             format!("{}.scale.replicas: {value} is not a valid number of replicas", ctx.step.field),
         )
     })
+}
+
+/// Returns the observation of a step whose request has succeeded.
+fn scaling(ctx: &StepContext<'_>, message: String) -> StepObservation {
+    StepObservation::Running { since: Some(ctx.started_at), message }
 }
 
 impl StepKind for ScaleStep {
@@ -64,7 +69,7 @@ impl StepKind for ScaleStep {
             .await
         {
             Ok(_) if self.wait => StartedStep::with_handle(
-                running(format!("waiting for {replicas} replicas")),
+                scaling(ctx, format!("waiting for {replicas} replicas")),
                 StepHandle { lease, replicas: Some(replicas), ..StepHandle::default() },
             ),
             Ok(scale) => StartedStep::finished(outputs::finish_with(
@@ -73,6 +78,22 @@ impl StepKind for ScaleStep {
                 serde_json::to_value(&scale).unwrap_or_default(),
             )),
             Err(failure) => retry_or_fail(&failure).await,
+        }
+    }
+
+    /// Continues to wait if the request has succeeded. The replicas can have become ready while the operator was down.
+    async fn resume(&self, ctx: &StepContext<'_>) -> StartedStep {
+        let Some(replicas) = render_replicas(ctx, self).ok().filter(|_| ctx.has_started) else {
+            return StartedStep::without_handle(StepObservation::ResultUnknown);
+        };
+        match ctx.resolve(&self.object_ref).await.map(|target| ctx.watch(&target)) {
+            Ok(Ok(lease)) => StartedStep::with_handle(
+                StepObservation::Unknown,
+                StepHandle { lease: Some(lease), replicas: Some(replicas), ..StepHandle::default() },
+            ),
+            Ok(Err(failure)) if failure.class != Class::Transient => StartedStep::finished(failed_request(&failure)),
+            Err(ObjectError::Invalid(result)) => StartedStep::finished(result),
+            _ => StartedStep::without_handle(StepObservation::Unknown),
         }
     }
 
@@ -85,7 +106,7 @@ impl StepKind for ScaleStep {
             )),
             WatchedObject::Object(object) => match describe_missing_replicas(&object, replicas) {
                 None => StepObservation::Finished(outputs::finish_with(ctx, "object", object)),
-                Some(message) => running(message),
+                Some(message) => scaling(ctx, message),
             },
             WatchedObject::Unavailable(observation) => observation,
         }
@@ -131,7 +152,22 @@ fn describe_missing_replicas(object: &Value, replicas: i64) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{super::test_context::with_step, *};
+    use crate::steps::resume;
+
+    #[tokio::test]
+    async fn step_continues_to_wait_after_restart_if_its_request_has_succeeded() {
+        let kinds = json!({"groupVersion": "apps/v1", "resources": [
+            {"name": "deployments", "singularName": "", "kind": "Deployment", "namespaced": true, "verbs": ["watch"]}]});
+        let object = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"});
+        let test = async |ctx: &StepContext<'_>| {
+            for has_started in [false, true] {
+                assert_eq!(resume(&StepContext { has_started, ..*ctx }).await.handle.is_some(), has_started);
+            }
+        };
+        let serve = move |_: &str, path: &str| (path == "/apis/apps/v1").then(|| kinds.clone());
+        with_step(json!({"scale": {"objectRef": object, "replicas": 1}}), serve, test).await;
+    }
 
     #[test]
     fn scaled_object_needs_ready_replicas_of_current_generation() {

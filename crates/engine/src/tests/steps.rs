@@ -688,3 +688,17 @@ fn request_does_not_time_out_while_operator_is_down() {
     world.restarted_at = Some(world.now);
     assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded, "{}", world.status().message);
 }
+
+#[test]
+fn job_that_exceeded_its_timeout_during_downtime_fails() {
+    let job = json!({"spec": {"template": {"spec": {"containers": [{"name": "a", "image": "x"}]}}}});
+    let mut world = World::new(spec_with_steps(json!([{"name": "job", "timeout": "15s", "job": job}])));
+    while world.status().current_section.is_none() {
+        world.reconcile_until_crash(1);
+    }
+    let (running_at, finished_at) = (Some(world.now), Some(world.now + TimeDelta::seconds(23)));
+    world.now += TimeDelta::minutes(1);
+    world.finish_step(world.live_step(), StepResult { running_at, finished_at, ..StepResult::succeeded() });
+    let message = world.run_for(HOUR).message;
+    assert!(message.contains("ran for 23 s, longer than its timeout of 15s"), "{message}");
+}
