@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{
     FaultContext, InjectionError, InjectionLimits, TOO_SLOW, grants_permissions, injected, injection_failure,
-    object_client, object_ref, read_failure, revert_failure, stateful_set,
+    object_client, object_ref, read_failure, recovery::is_unobserved, revert_failure, stateful_set,
 };
 use soak_api::{
     failureinjection::{EntryState, FieldChange, JournalEntry, RevertAction},
@@ -249,6 +249,15 @@ fn changes_immutable_data(operations: &[Value], object: &Value) -> bool {
     object["immutable"] == true && operations.iter().any(is_data)
 }
 
+/// Returns whether a Deployment has pods with the template of the fault, and doesn't replace them because it is paused.
+fn is_rollback_paused(fields: &[FieldChange], unreverted: &Value, object: &Value) -> bool {
+    object["kind"] == "Deployment"
+        && object["spec"]["paused"] == true
+        && fields.iter().any(|field| field.path.starts_with("/spec/template/") && !is_unchanged(field))
+        && unreverted["status"]["updatedReplicas"].as_i64() > Some(0)
+        && !is_unobserved(unreverted)
+}
+
 /// Returns the result of a revert after which nothing is left to patch. `unreverted` is the object before the first patch of this
 /// attempt.
 fn classify_revert(
@@ -258,6 +267,10 @@ fn classify_revert(
     object: &Value,
     has_patched: bool,
 ) -> EntryObservation {
+    if unreverted.is_some_and(|unreverted| is_rollback_paused(fields, unreverted, object)) {
+        let message = "the Deployment is paused, so its pods keep the patched template; resume the Deployment".into();
+        return EntryObservation::Irreversible { message };
+    }
     let was_patched_earlier = has_patched && unreverted.is_none();
     let unreverted = unreverted.unwrap_or(object);
     if let Some(FieldChange { path, .. }) = find_left_behind(fields, unreverted, object) {
@@ -519,6 +532,20 @@ mod tests {
         let respond = reject_patches(json!({"probe": {"exec": "false", "period": 5}}));
         let seen = perform(&[probe], true, Duration::ZERO, EntryState::Injected, "n", respond).await;
         assert!(matches!(seen, EntryObservation::Irreversible { .. }), "{seen:?}");
+    }
+
+    #[test]
+    fn pods_of_paused_deployment_keep_fault() {
+        let fields = [FieldChange::new("/spec/template/spec/hostname".into(), Some(json!("good")), Some(json!("bad")))];
+        let entry = JournalEntry { state: EntryState::Injected, ..JournalEntry::default() };
+        for (paused, updated, is_left_behind) in [(true, 1, true), (true, 0, false), (false, 1, false)] {
+            let [unreverted, object] = ["bad", "good"].map(|hostname| {
+                let spec = json!({"paused": paused, "template": {"spec": {"hostname": hostname}}});
+                json!({"kind": "Deployment", "spec": spec, "status": {"updatedReplicas": updated}})
+            });
+            let seen = classify_revert(&entry, &fields, Some(&unreverted), &object, true);
+            assert_eq!(matches!(seen, EntryObservation::Irreversible { .. }), is_left_behind, "{seen:?}");
+        }
     }
 
     #[tokio::test]

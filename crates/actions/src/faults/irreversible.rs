@@ -98,6 +98,14 @@ fn check_patch(kind: (&str, &str), spec: &Value, fields: &[FieldChange]) -> Opti
             reason::IRREVERSIBLE,
             "a Job that exceeds its activeDeadlineSeconds fails permanently; patch spec.suspend instead",
         ),
+        ("v1", "Pod") if spec["restartPolicy"] == "Never" && fields.iter().any(changes_image) => (
+            reason::IRREVERSIBLE,
+            "a new image stops the container, and with restartPolicy Never it doesn't start again; use podKill instead",
+        ),
+        ("batch/v1", "Job") if find_change("/spec/backoffLimit").is_some() => (
+            reason::IRREVERSIBLE,
+            "a Job that exceeds its backoffLimit fails permanently; leave that field out of the patch",
+        ),
         ("batch/v1", "Job") if find_change("/spec/ttlSecondsAfterFinished").is_some() => (
             reason::IRREVERSIBLE,
             "Kubernetes deletes a Job after ttlSecondsAfterFinished; leave that field out of the patch",
@@ -121,6 +129,10 @@ fn check_claims(spec: &Value, policy: &str, fields: &[FieldChange]) -> Option<Re
         );
         (reason::IRREVERSIBLE, problem)
     })
+}
+
+fn changes_image(field: &FieldChange) -> bool {
+    field.path.starts_with("/spec/") && field.path.ends_with("/image") && !is_unchanged(field)
 }
 
 fn has_manual_endpoints(service: &Value) -> bool {
@@ -212,7 +224,10 @@ mod tests {
             ("apps/v1", "Deployment", json!({}), restore(), true),
             ("batch/v1", "Job", json!({}), patch("/spec/activeDeadlineSeconds"), false),
             ("batch/v1", "Job", json!({}), patch("/spec/ttlSecondsAfterFinished"), false),
+            ("batch/v1", "Job", json!({}), patch("/spec/backoffLimit"), false),
             ("batch/v1", "Job", json!({}), patch("/spec/suspend"), true),
+            ("v1", "Pod", json!({"restartPolicy": "Never"}), patch("/spec/containers/name=app/image"), false),
+            ("v1", "Pod", json!({"restartPolicy": "Always"}), patch("/spec/containers/name=app/image"), true),
         ] {
             let target = json!({"apiVersion": api_version, "kind": kind, "name": "a"});
             let journal = [serde_json::from_value(json!({"target": target, "revert": revert})).unwrap()];

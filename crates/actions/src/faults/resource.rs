@@ -230,9 +230,10 @@ fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
             let of_job = status["conditions"].as_array().into_iter().flatten().find(|it| it["type"] == "Failed");
             let mut sources = [of_job, Some(status), find_failed_container(object)].into_iter().flatten();
             let cause = sources.find_map(|it| it["reason"].as_str()).map_or_else(String::new, |it| format!(": {it}"));
+            let code = find_failed_container(object).map(|it| format!(" with exit code {}", it["exitCode"]));
             EntryObservation::Failed {
                 reason: reason::INFRASTRUCTURE_ERROR.into(),
-                message: format!("{title} has failed{cause}"),
+                message: format!("{title} has failed{}{cause}", code.unwrap_or_default()),
             }
         }
         Some(_) => {
@@ -366,7 +367,7 @@ mod tests {
         });
         let seen = evaluate_object("a", &serde_json::from_value(pod).unwrap());
         assert!(
-            matches!(&seen, EntryObservation::Failed { message, .. } if message.ends_with("OOMKilled")),
+            matches!(&seen, EntryObservation::Failed { message, .. } if message.ends_with("exit code 137: OOMKilled")),
             "{seen:?}"
         );
     }

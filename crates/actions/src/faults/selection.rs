@@ -55,6 +55,7 @@ pub(super) async fn select_targets(
     ctx.check_allowed(kind.effective_namespace(namespace).unwrap_or_default()).await?;
     let api = kind.api(client, namespace);
     let mut matching = Candidates::default();
+    let mut is_missing = false;
     match &plan.name {
         Some(name) if !is_path_segment(name) => {
             return Err(InjectionError::permanent(
@@ -64,6 +65,7 @@ pub(super) async fn select_targets(
         }
         Some(name) => {
             let found = api.get_opt(name).await.map_err(ApiFailure::from)?;
+            is_missing = found.as_ref().is_none_or(|object| object.meta().deletion_timestamp.is_some());
             matching.add_page(ctx, plan, found.into_iter().collect()).await;
         }
         None => {
@@ -98,7 +100,12 @@ pub(super) async fn select_targets(
         name: plan.name.clone().unwrap_or_default(),
         ..ObjectRef::default()
     };
-    Ok(SelectedTargets { objects, candidates, not_found_message: not_found_message(ctx, plan, &object) })
+    let not_found_message = if is_missing {
+        format!("{} does not exist or is being deleted", object.title())
+    } else {
+        describe_no_match(ctx, plan, &object)
+    };
+    Ok(SelectedTargets { objects, candidates, not_found_message })
 }
 
 /// Candidates that were found so far. Only their names are stored, because there can be many objects.
@@ -186,9 +193,9 @@ async fn read_objects(
     Ok(objects)
 }
 
-fn not_found_message(ctx: &FaultContext<'_>, plan: &TargetPlan, object: &ObjectRef) -> String {
+fn describe_no_match(ctx: &FaultContext<'_>, plan: &TargetPlan, object: &ObjectRef) -> String {
     let mut text = if plan.name.is_some() {
-        format!("{} does not exist", object.title())
+        format!("{} does not match", object.title())
     } else if skips_cordoned_nodes(ctx, plan) {
         "no schedulable Node matches".to_owned()
     } else if object.namespace.is_empty() {

@@ -79,7 +79,9 @@ fn raise_limits(fault: &StressFault, resources: &Value) -> Option<Value> {
     ] {
         let limit = resources["limits"][name].as_str().and_then(parse_quantity);
         if let Some(needed) = needed.filter(|needed| limit.is_some_and(|limit| limit < *needed as f64)) {
-            raised.get_or_insert_with(|| resources.clone())["limits"][name] = needed.to_string().into();
+            // The API server quotes this quantity if it rejects the limit.
+            let quantity = if name == "cpu" { needed.to_string() } else { format!("{}Mi", needed.div_ceil(1 << 20)) };
+            raised.get_or_insert_with(|| resources.clone())["limits"][name] = quantity.into();
         }
     }
     raised
