@@ -48,8 +48,8 @@ static EMBEDDED_EXPRESSION: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::ne
 static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
     let key = r#"(?:\.([A-Za-z_]\w*)|\.`([^`]*)`|\["([^"]*)"\]|\['([^']*)'\])"#;
     let literal = r#""(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'"#;
-    Regex::new(&format!(r"{literal}|\bcycle\.number\b|\bsteps{key}\.outputs{key}|\b(?:steps|phases)\s*[.\[]"))
-        .expect("a valid pattern")
+    let output = format!(r"\b(?<has>has\(\s*)?steps{key}\.outputs{key}");
+    Regex::new(&format!(r"{literal}|\bcycle\.number\b|{output}|\b(?:steps|phases)\s*[.\[]")).expect("a valid pattern")
 });
 
 /// Returns the manifest of a run that executes only the given step.
@@ -247,8 +247,12 @@ impl Inputs {
                 let name = |mut groups: Range<usize>| {
                     groups.find_map(|group| found.get(group)).map(|name| name.as_str().to_owned())
                 };
-                name(1..5).zip(name(5..9)).and_then(|names| self.outputs.get(&names))
+                name(2..6).zip(name(6..10)).and_then(|names| self.outputs.get(&names))
             };
+            if found.name("has").is_some() {
+                // The closing parenthesis is not part of the token.
+                return format!("({}", value.is_some());
+            }
             is_complete &= value.is_some();
             value.cloned().unwrap_or_default()
         });
@@ -323,6 +327,13 @@ mod tests {
         run.status = Some(SoakRunStatus { attempt: 1, recent_cycles: vec![cycle], ..SoakRunStatus::default() });
         let records = RunRecords { digests: [(record.cycle, digest.to_owned())].into(), ..RunRecords::default() };
         manifest(&run, &records, &record, "work/checks/rpo")
+    }
+
+    #[test]
+    fn test_for_output_is_replaced_by_its_result() {
+        let inputs = Inputs::from_record(&record(), "work/checks/rpo");
+        let replaced = inputs.substitute_expression("has(steps.notes.outputs.text) && !has(steps.notes.outputs.rows)");
+        assert_eq!(replaced.unwrap(), "(true) && !(false)");
     }
 
     #[test]
