@@ -133,7 +133,8 @@ fn evaluate_criteria(plan: &Plan, status: &SoakRunStatus) -> (&'static str, Stri
         summary = format!("{summary}, {} failed during a fault", counts.failures_during_faults);
     }
     if counts.succeeded == 0 && counts.failed == 0 {
-        return (reason::INCONCLUSIVE, "no cycle succeeded or failed".into());
+        let cause = status.recent_cycles.last().map(|cycle| format!("; cycle {}: {}", cycle.number, cycle.reason));
+        return (reason::INCONCLUSIVE, format!("no cycle succeeded or failed{}", cause.unwrap_or_default()));
     }
     let Some(required) = plan.criteria.min_success_rate else {
         return if counts.failed > 0 {
