@@ -156,14 +156,15 @@ spec:
       - name: random
         phase: activation
         probability: "0.25"
+        initialDelay: 500ms                  # lets delay-restore start first
         cluster: secondary
         template:
           alternatives:
-            # If delay-restore has scaled the Deployment down, this injection waits until it is scaled up.
+            # If delay-restore has scaled the Deployment down, this injection is skipped.
             - {name: restore-operator-down, target: {<<: *velero, filter: object.spec.replicas > 0}, scale: {replicas: 0}}
             - {name: restore-pod-killed, target: {kind: Pod, namespace: open-cluster-management-backup, selector: {matchLabels: {app: velero}}}, podKill: {}}
           duration: "${params.faultTime}"
-          onNoTarget: Wait
+          onNoTarget: Skip
       # The new hub starts backups and observability just before this phase.
       - name: pause-backup
         phase: finalization
