@@ -614,4 +614,15 @@ mod tests {
         cache.record_result(1, &Task::DeleteObject("a".into()), TaskResult::Pending(output));
         assert!(cache.inner.lock().deletion_problems["a"].len() <= 4_096);
     }
+
+    #[test]
+    fn backoff_of_pending_deletion_stays_short() {
+        let (cache, decided_at) = (RunCache::default(), Instant::now());
+        for _ in 0..10 {
+            let pending = TaskResult::Pending(TaskOutput::ObjectNotDeleted("a".into(), "unreachable".into()));
+            cache.record_result(0, &Task::DeleteObject("a".into()), pending);
+        }
+        let delay = cache.next_retry(decided_at).unwrap();
+        assert!(delay < Duration::from_secs(10), "{delay:?}");
+    }
 }

@@ -376,7 +376,7 @@ fn task_span(run: &SoakRun, effect: &Effect) -> tracing::Span {
 
 #[cfg(test)]
 mod tests {
-    use futures::stream;
+    use futures::{StreamExt, stream};
     use serde_json::{Value, json};
 
     use super::*;
@@ -434,5 +434,28 @@ mod tests {
         });
         assert_eq!(Arc::strong_count(&memory), tasks + 1, "some tasks have finished");
         kept.bytes_current
+    }
+
+    #[tokio::test]
+    async fn object_without_credentials_is_given_up_only_if_namespace_is_deleted() {
+        let time = "2026-01-01T00:00:00Z";
+        let run =
+            json!({"metadata": {"namespace": "n", "deletionTimestamp": time}, "spec": {"serviceAccountName": "soak"}});
+        let run: SoakRun = serde_json::from_value(run).unwrap();
+        for deleted_at in [None, Some(time)] {
+            let respond = move |request: http::Request<_>| {
+                let namespace = json!({"metadata": {"name": "n", "deletionTimestamp": deleted_at}});
+                std::future::ready(match request.uri().path() {
+                    "/api/v1/namespaces/n" => stream::iter([namespace.to_string()]).boxed(),
+                    _ => test_operator::watch(Vec::new(), stream::empty()),
+                })
+            };
+            let ctx = test_operator::start(respond).await.ctx;
+            let object =
+                json!({"apiVersion": "v1", "kind": "Pod", "name": "a", "cluster": "hub", "deleteAfter": "Run"});
+            let effect = Effect::DeleteObject(serde_json::from_value(object).unwrap());
+            let result = run_task_without_plan(&ctx, &RunCache::default(), &run, effect).await;
+            assert_eq!(matches!(result, TaskResult::Reported(TaskOutput::ObjectDeleted(_))), deleted_at.is_some());
+        }
     }
 }

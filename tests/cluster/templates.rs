@@ -7,8 +7,8 @@ use kube::{
 };
 use serde_json::{Value, json};
 
-use crate::support::{Namespace, Operator};
-use soak_api::{SoakRun, SoakTemplate, status::RunPhase};
+use crate::support::{Namespace, Operator, wait_for};
+use soak_api::{ConditionStatus, SoakRun, SoakTemplate, condition, status::RunPhase};
 
 fn template(step: &str) -> Value {
     json!({
@@ -144,5 +144,22 @@ async fn empty_list_in_run_overrides_template() {
     let stored = &stored_specs(&namespace).await[0];
     let spec: Value = serde_json::from_str(&stored.data.as_ref().unwrap()["spec.json"]).unwrap();
     assert_eq!((spec.get("setup"), &spec["cleanup"][0]["name"]), (None, &json!("more")), "{spec:#}");
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn template_status_names_unknown_field_before_first_run() {
+    let namespace = Namespace::create("template").await;
+    let _operator = Operator::start(&namespace);
+    let template = json!({
+        "apiVersion": "soak.dev/v1alpha1", "kind": "SoakTemplate", "metadata": {"name": "typo"},
+        "spec": {"runSpec": {"cyles": 2}},
+    });
+    namespace.apply(template).await;
+    let templates: Api<SoakTemplate> = Api::namespaced(namespace.client.clone(), &namespace.name);
+    let status = wait_for("the status of the template", || async { templates.get("typo").await.ok()?.status }).await;
+    let ready = condition::find(&status.conditions, "Ready").unwrap();
+    assert_eq!(ready.status, ConditionStatus::False);
+    assert!(ready.message.starts_with("spec.runSpec.cyles: unknown field"), "{}", ready.message);
     namespace.delete().await;
 }

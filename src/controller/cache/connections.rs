@@ -124,6 +124,7 @@ mod tests {
     use std::sync::Arc;
 
     use kube::{Client, client::Body};
+    use serde_json::json;
     use tower::BoxError;
 
     use super::*;
@@ -177,5 +178,36 @@ mod tests {
         assert_eq!(kept.max(), Some(MAX_PREVIOUS_CLUSTERS), "a tenant can change the kubeconfig in a loop");
         connections.disconnect();
         assert!(connections.clusters(&clusters).previous_clusters.is_empty());
+    }
+
+    #[tokio::test]
+    async fn rerun_with_other_secret_connects_to_cluster_of_tracked_object() {
+        let (wake, failed): (soak_net::cluster::Wake, soak_net::cluster::OnWatchFailure) =
+            (Arc::new(|_| {}), Arc::new(|_, _| {}));
+        let own = Cluster::start(&client(), None, &wake, &failed);
+        let clusters = Clusters::new(own, wake.clone(), failed.clone(), Networks::default());
+        let account = Account { namespace: "n".into(), name: "soak".into() };
+        let run = RunRef { kind: WakeupKind::Run, namespace: "n".into(), name: "r".into(), uid: "u".into() };
+        let _leases = [("old", "uid:1"), ("new", "uid:2")].map(|(secret, identity)| {
+            let at = KubeconfigRef { secret: secret.into(), key: "kubeconfig".into() };
+            let lease = clusters.lease(&account, &at, &run, false);
+            lease.set_cluster(Some(Cluster::new_remote((&client(), identity, &Arc::default()), "n", &wake, &failed)));
+            lease
+        });
+        let spec = json!({
+            "serviceAccountName": "soak", "cycles": 1,
+            "clusters": [{"name": "hub", "kubeconfigSecretRef": {"name": "new"}}],
+            "phases": [{"name": "p", "steps": [{"name": "s", "sleep": {"duration": "1s"}}]}],
+        });
+        let plan = Plan::parse(&serde_json::from_value(spec).unwrap()).unwrap();
+        let object = json!({
+            "apiVersion": "v1", "kind": "ConfigMap", "name": "a", "deleteAfter": "Run",
+            "cluster": "hub", "clusterId": "uid:1", "secret": "old/kubeconfig",
+        });
+        let connections = Connections::default();
+        connections.connect(&clusters, &plan, &account, &run, &[serde_json::from_value(object).unwrap()]);
+        let connected = connections.clusters(&clusters);
+        assert_eq!(&*connected.get("hub").unwrap().identity, "uid:2");
+        assert_eq!(&*connected.get_by_identity("hub", "uid:1").unwrap().identity, "uid:1");
     }
 }

@@ -372,6 +372,7 @@ mod tests {
     use super::*;
     use crate::controller::{kill_switch, test_operator};
     use soak_api::failureinjection::JournalEntry;
+    use soak_plan::injection::{EntryObservation, InjectionEffect};
 
     #[tokio::test]
     async fn reconciles_of_deleted_injections_are_limited_and_do_not_delay_other_namespaces() {
@@ -398,5 +399,37 @@ mod tests {
         let attack = turns("attacker");
         assert_eq!(attack.len(), max_active);
         assert_eq!(turns("victim").len(), max_active / 2, "each active injection of a namespace gets a turn");
+    }
+
+    /// With a slow API server, the decision is several seconds old when the operator can inject the fault.
+    #[tokio::test]
+    async fn fault_of_old_decision_is_injected_after_version_is_confirmed() {
+        let metadata = || json!({"name": "a", "namespace": "n", "uid": "u", "resourceVersion": "1"});
+        let respond = move |request: http::Request<_>| {
+            let kind = json!({"kind": "Pod", "name": "pods", "singularName": "", "namespaced": true, "verbs": []});
+            let body = |body: serde_json::Value| stream::iter([body.to_string()]).boxed();
+            std::future::ready(match request.uri().path() {
+                "/api/v1" => body(json!({"groupVersion": "v1", "resources": [kind]})),
+                path if path.ends_with("/a") => body(json!({"metadata": metadata()})),
+                _ => test_operator::watch(Vec::new(), stream::empty()),
+            })
+        };
+        let controller = test_operator::start(respond).await.ctx;
+        let (settings, client) = (faults::FaultSettings::default(), controller.client.clone());
+        let (api, switch) = (Api::all(client.clone()), kill_switch::watch(client, "own").1);
+        let ctx = InjectionContext::new(controller, settings, reflector::store().0, reflector::store().0, api, switch);
+        let mut entry = json!(JournalEntry::default());
+        entry["target"] = json!({"apiVersion": "v1", "kind": "Pod", "namespace": "n", "name": "a", "uid": "u"});
+        let spec = json!({"serviceAccountName": "soak", "target": {"name": "a"}, "podKill": {}});
+        let injection = json!({"metadata": metadata(), "spec": spec, "status": {"journal": [entry]}});
+        let injection: FailureInjection = serde_json::from_value(injection).unwrap();
+        let plan = InjectionPlan::parse(&injection.spec, "");
+        let mut reconciler =
+            InjectionReconciler { ctx: &ctx, cache: &Arc::default(), injection, spec_error: None, confirmed_at: None };
+
+        let decided_at = Instant::now().checked_sub(2 * faults::MAX_DECISION_AGE).unwrap();
+        let (effects, mut observations) = (vec![InjectionEffect::Inject(0)], InjectionObservations::default());
+        Box::pin(reconciler.perform(&plan, "", effects, &mut observations, decided_at)).await.unwrap();
+        assert!(matches!(observations.entries[&0], EntryObservation::Injected { .. }), "{:?}", observations.entries);
     }
 }

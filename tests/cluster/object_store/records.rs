@@ -187,3 +187,38 @@ async fn results_are_stored_on_volume() {
     std::fs::remove_dir_all(volume).unwrap();
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn run_does_not_succeed_while_record_is_missing_in_store() {
+    let namespace = Namespace::create("store").await;
+    namespace
+        .allow("gates", json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list", "watch"]}]))
+        .await;
+    let volume = std::path::PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("{}-volume", namespace.name));
+    let _operator = Operator::start_with(&namespace, &["--results-volume-path", volume.to_str().unwrap()]);
+    let gate = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "gate-${cycle.number}"});
+    let spec = json!({
+        "cycles": 3,
+        "results": {"objectStore": {"url": "file:///nightly"}},
+        "phases": [{"name": "work", "steps": [{"name": "gate", "wait": {"objectRef": gate, "successCondition": "object != null"}}]}],
+    });
+    let uid = namespace.create_run("lost", spec).await.metadata.uid.unwrap();
+    let finish_cycle = async |cycle: u32| {
+        let name = format!("gate-{cycle}");
+        namespace.apply(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}})).await;
+        namespace.wait_until("lost", "finished the cycle", |run| status(run).cycles.completed == cycle).await
+    };
+    finish_cycle(1).await;
+    std::fs::remove_file(volume.join(format!("nightly/{}/lost/{uid}/a1/cycles/c000001.json", namespace.name))).unwrap();
+    let run = finish_cycle(2).await;
+    assert!(is_condition(&run, RECORDS_STORED, ConditionStatus::False), "{:#?}", status(&run).conditions);
+    finish_cycle(3).await;
+    let run = namespace
+        .wait_until("lost", "named the missing record", |run| {
+            status(run).phase.is_final() || status(run).message.contains("cycles/c000001.json")
+        })
+        .await;
+    assert_ne!(status(&run).phase, RunPhase::Succeeded);
+    std::fs::remove_dir_all(volume).unwrap();
+    namespace.delete().await;
+}

@@ -363,10 +363,17 @@ mod tests {
     use soak_plan::injection::InjectionPlan;
 
     /// Searches for the targets of an injection on an API server that `respond` implements.
-    async fn search_targets(
+    async fn search_targets(spec: Value, respond: impl Fn(&Request<Body>) -> Value + Send + 'static) -> TargetSearch {
+        let search = with_fault(spec, respond, async |ctx| find_targets(ctx).await);
+        tokio::time::timeout(Duration::from_secs(10), Box::pin(search)).await.expect("the search ends")
+    }
+
+    /// Calls `act` with the context of an injection. `respond` returns the responses of the API server.
+    pub(super) async fn with_fault<T>(
         mut spec: Value,
         respond: impl Fn(&Request<Body>) -> Value + Send + 'static,
-    ) -> TargetSearch {
+        act: impl AsyncFnOnce(&FaultContext<'_>) -> T,
+    ) -> T {
         let serve = move |request: Request<Body>| {
             let kind = |kind: &str, name: &str, namespaced: bool| json!({"kind": kind, "name": name, "singularName": "", "namespaced": namespaced, "verbs": []});
             let body = if request.uri().path() == "/api/v1" {
@@ -399,7 +406,7 @@ mod tests {
             pending_until: None,
             has_patched: Arc::default(),
         };
-        tokio::time::timeout(Duration::from_secs(10), find_targets(&ctx)).await.expect("the search ends")
+        act(&ctx).await
     }
 
     fn is_rejected(search: &TargetSearch) -> bool {
@@ -509,5 +516,62 @@ mod tests {
     fn target_with_long_uid_is_rejected() {
         let target = ObjectRef { uid: "u".repeat(150_000), ..ObjectRef::default() };
         assert!(InjectionLimits::check_size(&[JournalEntry { target, ..JournalEntry::default() }]).is_err());
+    }
+
+    fn pod_entry(revert: RevertAction) -> JournalEntry {
+        let [api_version, kind, namespace, name, uid] = ["v1", "Pod", "n", "a", "u"].map(str::to_owned);
+        JournalEntry {
+            target: ObjectRef { api_version, kind, namespace, name, uid },
+            revert,
+            ..JournalEntry::default()
+        }
+    }
+
+    fn ready_pod() -> Value {
+        json!({
+            "apiVersion": "v1", "kind": "Pod",
+            "metadata": {"name": "a", "namespace": "n", "uid": "u", "labels": {"app": "web"}},
+            "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]},
+        })
+    }
+
+    #[tokio::test]
+    async fn pod_kill_is_not_injected_while_pod_is_ready() {
+        let spec = json!({"target": {"name": "a"}, "podKill": {}});
+        let entry = pod_entry(RevertAction::Nothing);
+        let observation = with_fault(spec, |_| ready_pod(), async |ctx| Box::pin(inject(ctx, &entry)).await).await;
+        assert!(matches!(observation, EntryObservation::Terminating { .. }), "{observation:?}");
+    }
+
+    #[tokio::test]
+    async fn patch_ends_if_other_client_restores_field() {
+        let target = json!({"apiVersion": "v1", "kind": "Pod", "name": "a"});
+        let spec = json!({"target": target, "patch": {"patch": {"metadata": {"labels": {"app": "bad"}}}}});
+        let fields = vec![soak_api::failureinjection::FieldChange::new(
+            "/metadata/labels/app".to_owned(),
+            Some(json!("web")),
+            Some(json!("bad")),
+        )];
+        let entry = pod_entry(RevertAction::Fields { subresource: String::new(), managers: Vec::new(), fields });
+        let observation = with_fault(spec, |_| ready_pod(), async |ctx| Box::pin(check(ctx, &entry)).await).await;
+        assert!(matches!(observation, Some(EntryObservation::Ended { by_client: true, .. })), "{observation:?}");
+    }
+
+    #[tokio::test]
+    async fn network_policy_fault_is_rejected_under_deny_all_policy() {
+        let spec = json!({"target": {"name": "a"}, "network": {"mode": "NetworkPolicy", "addresses": ["10.9.9.9"]}});
+        let deny_all = json!({"metadata": {"name": "deny-all"}, "spec": {"podSelector": {}}});
+        let kind = json!({"kind": "NetworkPolicy", "name": "networkpolicies", "singularName": "", "namespaced": true, "verbs": []});
+        let search = search_targets(spec, move |request| match request.uri().path().rsplit('/').next().unwrap() {
+            "apis" => json!({"groups": []}),
+            "v1" => json!({"groupVersion": "networking.k8s.io/v1", "resources": [kind]}),
+            "selfsubjectaccessreviews" => json!({"metadata": {}, "spec": {}, "status": {"allowed": true}}),
+            "networkpolicies" => json!({"metadata": {}, "items": [deny_all]}),
+            "pods" => json!({"metadata": {}, "items": [ready_pod()]}),
+            _ => ready_pod(),
+        });
+        let search = search.await;
+        let TargetSearch::Rejected { message, .. } = &search else { panic!("{search:?}") };
+        assert!(message.starts_with("NetworkPolicy deny-all selects Pod n/a"), "{message}");
     }
 }

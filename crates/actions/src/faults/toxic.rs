@@ -221,6 +221,7 @@ pub(super) fn service_namespace(url: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::faults::tests::with_fault;
 
     #[test]
     fn toxiproxy_namespace_is_read_from_service_name() {
@@ -264,5 +265,17 @@ mod tests {
         assert!(!is_active(&proxy, Some(&json!({"name": "soak-2"}))));
         assert!(!is_active(&proxy, None));
         assert!(is_active(&json!({"enabled": false}), None));
+    }
+
+    #[tokio::test]
+    async fn unreachable_toxiproxy_counts_as_deleted_only_with_its_namespace() {
+        let toxic_ref = ToxicRef { url: "http://toxiproxy.n.svc:8474".into(), proxy: "db".into(), toxic: None };
+        for deleted_at in [None, Some("2026-01-01T00:00:00Z")] {
+            let spec = json!({"target": {"name": "a"}, "podKill": {}});
+            let namespace = json!({"metadata": {"name": "n", "deletionTimestamp": deleted_at}});
+            let handle = async |ctx: &FaultContext<'_>| handle_unreachable(ctx, &toxic_ref, String::new()).await;
+            let observation = with_fault(spec, move |_| namespace.clone(), handle).await;
+            assert_eq!(matches!(observation, EntryObservation::TargetDeleted { .. }), deleted_at.is_some());
+        }
     }
 }

@@ -239,6 +239,10 @@ impl StepKind for ApplyStep {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::steps::{
+        begin,
+        test_context::{config_map_discovery, with_step},
+    };
 
     #[test]
     fn apply_tracks_only_objects_created_and_not_released_by_run() {
@@ -257,5 +261,20 @@ mod tests {
             assert_eq!(delete_after(before, "mine", DeleteAfter::Run), expected);
         }
         assert_eq!(delete_after(Some(&tracked), "mine", DeleteAfter::Never), Some(DeleteAfter::Run));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn apply_fails_if_object_is_still_being_deleted_at_timeout() {
+        let mut object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}});
+        let step = json!({"timeout": "1s", "apply": {"manifest": object}});
+        object["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
+        let serve = move |_: &str, path: &str| match path {
+            "/api/v1" => Some(config_map_discovery()),
+            "/api/v1/namespaces/n/configmaps/a" => Some(object.clone()),
+            _ => None,
+        };
+        let observation = with_step(step, serve, async |ctx| begin(ctx).await.observation).await;
+        let message = "ConfigMap n/a is still being deleted, so it can't be applied";
+        assert_eq!(observation, StepObservation::Finished(StepResult::transient(reason::TIMEOUT, message)));
     }
 }

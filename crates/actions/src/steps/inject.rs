@@ -180,6 +180,7 @@ impl StepKind for InjectStep {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::steps::test_context::with_step;
 
     #[test]
     fn injection_that_ended_early_fails_its_step() {
@@ -213,5 +214,15 @@ mod tests {
         let status = FailureInjectionStatus { reason, message, ..FailureInjectionStatus::default() };
         assert_eq!(describe(reason::NOT_RECOVERED, &status), "no replica is ready");
         assert_eq!(describe("InjectionFailed", &status), "NotRecovered: no replica is ready");
+    }
+
+    #[tokio::test]
+    async fn injection_without_target_skips_its_step() {
+        let step = json!({"inject": {"template": {"target": {"name": "a"}, "podKill": {}}}});
+        let injection = json!({"status": {"phase": "Skipped", "reason": reason::NO_MATCHING_TARGET}});
+        let observation = with_step(step, |_, _| None, async |ctx| evaluate_status(ctx, injection)).await;
+        let StepObservation::Finished(result) = observation else { panic!("{observation:?}") };
+        assert_eq!(result.failure, None);
+        assert_eq!(result.skipped.unwrap().0, reason::NO_MATCHING_TARGET);
     }
 }

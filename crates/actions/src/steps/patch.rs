@@ -84,3 +84,29 @@ impl StepKind for PatchStep {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use crate::steps::{
+        begin,
+        test_context::{config_map_discovery, with_step},
+    };
+    use soak_plan::observations::StepObservation;
+
+    #[tokio::test(start_paused = true)]
+    async fn json_patch_with_lost_response_has_unknown_result() {
+        let step = json!({"patch": {
+            "objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"},
+            "type": "JSON", "patch": [{"op": "add", "path": "/metadata/finalizers/-", "value": "x/y"}],
+        }});
+        let serve = |method: &str, path: &str| match (method, path) {
+            (_, "/api/v1") => Some(config_map_discovery()),
+            ("PATCH", _) => Some(json!({"kind": "Status", "status": "Failure", "reason": "Timeout", "code": 504})),
+            _ => None,
+        };
+        let observation = with_step(step, serve, async |ctx| begin(ctx).await.observation).await;
+        assert_eq!(observation, StepObservation::ResultUnknown);
+    }
+}

@@ -257,3 +257,17 @@ pub fn next_check_at(cluster: &Cluster, run: &RunIdentity, key: &StepKey) -> Opt
     let name = soak_plan::names::attempt_name(&run.name, &run.uid, key);
     pod_state::next_check_at(&*cluster.pods.find(&run.namespace, &run.uid, &name)?)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::steps::test_context::with_step;
+
+    #[tokio::test]
+    async fn pod_deadline_includes_time_to_start() {
+        let step = json!({"timeout": "2s", "pendingTimeout": "1m", "pod": {"image": "x"}});
+        let pod: PodStep = serde_json::from_value(step["pod"].clone()).unwrap();
+        let manifest = with_step(step, |_, _| None, async |ctx| manifest(ctx, &pod).unwrap()).await;
+        assert_eq!(manifest["spec"]["activeDeadlineSeconds"], 62);
+    }
+}

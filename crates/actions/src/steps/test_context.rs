@@ -56,3 +56,9 @@ pub(super) async fn with_step<T>(
     };
     act(&ctx).await
 }
+
+/// Returns a discovery document for `/api/v1` that lists only `ConfigMap`.
+pub(super) fn config_map_discovery() -> Value {
+    let kind = json!({"name": "configmaps", "singularName": "", "kind": "ConfigMap", "namespaced": true, "verbs": []});
+    json!({"groupVersion": "v1", "resources": [kind]})
+}

@@ -261,3 +261,20 @@ fn number_and_total_length_of_parameters_are_limited() {
     let error = chain(5, &doubled).unwrap_err();
     assert!(error.problem.contains("together must have at most 262144 bytes"), "{error}");
 }
+
+#[test]
+fn unknown_field_in_template_of_injection_is_rejected() {
+    let template = json!({"podKill": {"forced": true}});
+    let phases = json!([{"name": "work", "steps": [step("s", "x")]}]);
+    for (spec, path) in [
+        (spec_with_steps(json!([{"name": "s", "inject": {"template": template}}])), "spec.phases[0].steps[0].inject"),
+        (
+            json!({"phases": phases, "injections": [{"name": "i", "phase": "work", "template": template}]}),
+            "spec.injections[0]",
+        ),
+    ] {
+        let error = parse(spec).map(drop).unwrap_err();
+        assert_eq!(error.path, format!("{path}.template.podKill.forced"));
+        assert!(error.problem.starts_with("unknown field"), "{error}");
+    }
+}

@@ -406,4 +406,16 @@ mod tests {
         let error = reproduce(json!({"name": "other", "sleep": {"duration": "1s"}})).unwrap_err();
         assert!(error.contains("PHASE/STEP"), "{error}");
     }
+
+    #[test]
+    fn reproduced_parameter_keeps_its_escape_sequence() {
+        let parameters = json!([{"name": "path", "value": "$${HOME}"}]);
+        let phases = json!([{"name": "work", "steps": [{"name": "notes", "sleep": {"duration": "1s"}}]}]);
+        let spec = json!({"serviceAccountName": "soak", "cycles": 7, "parameters": parameters, "phases": phases});
+        let run = SoakRun::new("nightly", serde_json::from_value(spec).unwrap());
+        let mut record = record();
+        record.environment.parameters = Plan::parse(&run.spec).unwrap().parameters;
+        let manifest = manifest(&run, &RunRecords::default(), &record, "work/notes").unwrap();
+        assert_eq!(manifest["spec"]["parameters"], parameters);
+    }
 }

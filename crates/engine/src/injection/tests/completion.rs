@@ -158,6 +158,17 @@ fn deleted_injection_gives_up_toxiproxy_that_does_not_respond() {
 }
 
 #[test]
+fn journal_is_stored_with_identity_of_its_cluster() {
+    let mut world = World::new(&json!({"duration": "10s"}));
+    world.reconcile_once();
+    world.reconcile_once();
+    let search = Some(TargetSearch::Targets { journal: journal_entries(&["a"]), matched_targets: None, warning: None });
+    let observations = InjectionObservations { search, cluster_id: "uid:1".into(), ..InjectionObservations::default() };
+    let status = world.decide(&observations).status;
+    assert_eq!((status.journal.len(), status.cluster.as_str()), (1, "uid:1"));
+}
+
+#[test]
 fn search_result_decides_whether_fault_is_injected() {
     use InjectionPhase::{Failed, Injecting, Pending, Skipped};
     let nothing = || TargetSearch::NoMatch { message: "no such pod".into() };
