@@ -90,7 +90,9 @@ impl Inner {
         let resolved_spec = self.resolved_spec.take().filter(|(of, ..)| *of == attempt);
         // The first attempt can be validated before the first write.
         let validation = self.validation.take().filter(|(of, _)| of.attempt == attempt);
-        *self = Self { attempt, validation, redactor, running_tasks, resolved_spec, ..Self::default() };
+        // A later time would look like a restart of the operator.
+        let observed_since = self.observed_since;
+        *self = Self { observed_since, attempt, validation, redactor, running_tasks, resolved_spec, ..Self::default() };
     }
 }
 
@@ -613,6 +615,14 @@ mod tests {
         let (cache, output) = (RunCache::default(), TaskOutput::ObjectNotDeleted("a".into(), "f".repeat(1 << 20)));
         cache.record_result(1, &Task::DeleteObject("a".into()), TaskResult::Pending(output));
         assert!(cache.inner.lock().deletion_problems["a"].len() <= 4_096);
+    }
+
+    #[test]
+    fn new_run_attempt_does_not_look_like_restart() {
+        let cache = RunCache::default();
+        cache.inner.lock().observed_since = Some(DateTime::UNIX_EPOCH);
+        cache.retain(1, &[], &[], &[]);
+        assert_eq!(cache.observed_since(), DateTime::UNIX_EPOCH);
     }
 
     #[test]
