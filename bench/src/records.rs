@@ -66,6 +66,7 @@ fn cycle(run: &RunRef, number: u32, noise: &mut Noise) -> CycleRecord {
             finished_at: Some(start),
             seconds: Some(seconds),
             was_suspended: false,
+            had_outage: false,
             outcome: Outcome::Succeeded,
             failure: None,
             steps: vec![step("load", "pod", noise, outputs)],

@@ -106,11 +106,11 @@ fn add_cycle(
 fn record_metrics(section: &SectionStatus, status: &mut SoakRunStatus) {
     // Later runs compare their checks with these metrics, and checks ignore an unaffected system.
     let had_effect = section.failure.as_ref().is_none_or(|failure| failure.reason != reason::NO_EFFECT);
-    if let Some(seconds) = cycle_seconds(section) {
+    if let Some(seconds) = cycle_seconds(section).filter(|_| section.phases.iter().all(|it| !it.had_outage)) {
         record_metric(status, "cycle", seconds);
     }
     for phase in &section.phases {
-        if let Some(seconds) = phase_seconds(phase).filter(|_| had_effect) {
+        if let Some(seconds) = phase_seconds(phase).filter(|_| had_effect && !phase.had_outage) {
             record_metric(status, &format!("phases.{}", phase.name), seconds);
         }
     }

@@ -89,7 +89,7 @@ fn phase_record(phase: &PhaseStatus, logs: &BTreeMap<String, LogTail>) -> PhaseR
         outcome,
         failure,
         was_suspended,
-        had_outage: _,
+        had_outage,
         steps,
     } = phase;
     PhaseRecord {
@@ -99,6 +99,7 @@ fn phase_record(phase: &PhaseStatus, logs: &BTreeMap<String, LogTail>) -> PhaseR
         finished_at: *finished_at,
         seconds: finished_at.map(|finished| seconds(finished - *first_started_at)),
         was_suspended: *was_suspended,
+        had_outage: *had_outage,
         outcome: outcome.unwrap_or(Outcome::Inconclusive),
         failure: failure.as_ref().map(failure_record),
         steps: steps.iter().map(|step| step_record(step, logs)).collect(),

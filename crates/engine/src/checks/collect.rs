@@ -15,9 +15,6 @@ use soak_plan::{
     plan::{CheckPlan, MetricSource},
 };
 
-/// Encoded form of optional samples that are `None`.
-const UNSET: &str = "-";
-
 /// Samples of a check.
 #[derive(Default)]
 pub(super) struct CheckSamples {
@@ -26,10 +23,8 @@ pub(super) struct CheckSamples {
     pub(super) divisors: Samples,
     /// 1 for each unusable output, and for each evaluation of a monitor in which an alert condition was true. Other evaluations add 0.
     pub(super) problems: Samples,
-    /// Samples of `values`, plus the maximum possible duration of each unmeasured recovery. `None` if all recoveries were measured.
+    /// Samples of `values`, plus an upper bound for each duration that the operator could not measure. `None` if it measured all of them.
     pub(super) worst_case: Option<Samples>,
-    /// Samples of `values`, except for the durations that include an outage of the operator. `None` if there was no outage.
-    pub(super) without_outages: Option<Samples>,
 }
 
 impl CheckSamples {
@@ -44,15 +39,14 @@ impl CheckSamples {
     }
 
     fn decode(encoded: &[String]) -> Self {
-        let part = |index: usize| encoded.get(index).filter(|text| *text != UNSET).map(|text| Samples::from_text(text));
-        let [values, divisors, problems] = std::array::from_fn(|index| part(index).unwrap_or_default());
-        Self { values, divisors, problems, worst_case: part(3), without_outages: part(4) }
+        let mut all = encoded.iter().map(|text| Samples::from_text(text));
+        let [values, divisors, problems] = std::array::from_fn(|_| all.next().unwrap_or_default());
+        Self { values, divisors, problems, worst_case: all.next() }
     }
 
     pub(super) fn encode(&self) -> Vec<String> {
-        let Self { values, divisors, problems, worst_case, without_outages } = self;
-        let all = [Some(values), Some(divisors), Some(problems), worst_case.as_ref(), without_outages.as_ref()];
-        all.into_iter().map(|samples| samples.map_or_else(|| UNSET.to_owned(), Samples::to_text)).collect()
+        let all = [&self.values, &self.divisors, &self.problems].into_iter().chain(&self.worst_case);
+        all.map(Samples::to_text).collect()
     }
 
     /// Returns the number of thresholds, including accepted ones, that a `Min`, `Max` or `Sum` check has crossed. Other checks return 0.
@@ -73,24 +67,24 @@ impl CheckSamples {
             return;
         }
         let at = cycle.started_at.timestamp_millis();
+        let had_outage = check.per.iter().chain([&check.metric]).any(|it| includes_outage(&it.source, cycle));
         let divisors = check.per.as_ref().map(|per| read(&per.source, check.statistic, cycle));
         match (read(&check.metric.source, check.statistic, cycle), divisors) {
             (None, _) | (_, Some(None)) => self.problems.record(at, &Sketch::of(1.0)),
             (Some(values), None) => {
-                let mut unmeasured = read_unmeasured_recoveries(&check.metric.source, cycle);
+                let (values, mut unmeasured) = if had_outage {
+                    (Sketch::default(), values)
+                } else {
+                    (values, read_unmeasured_recoveries(&check.metric.source, cycle))
+                };
                 if !unmeasured.is_empty() || self.worst_case.is_some() {
                     unmeasured.merge(&values);
                     self.worst_case.get_or_insert_with(|| self.values.clone()).record(at, &unmeasured);
                 }
-                if includes_outage(&check.metric.source, cycle) && !values.is_empty() {
-                    self.without_outages.get_or_insert_with(|| self.values.clone());
-                } else if let Some(without_outages) = &mut self.without_outages {
-                    without_outages.record(at, &values);
-                }
                 self.values.record(at, &values);
             }
             // A cycle with only one of the two values would distort the ratio.
-            (Some(values), Some(Some(divisors))) if values.is_empty() || divisors.is_empty() => {}
+            (Some(values), Some(Some(divisors))) if had_outage || values.is_empty() || divisors.is_empty() => {}
             (Some(values), Some(Some(divisors))) => {
                 let factor = match (check.metric.unit, check.per.as_ref().map(|per| per.unit)) {
                     ("s", Some("ms")) => 1_000.0,

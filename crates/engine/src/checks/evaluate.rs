@@ -88,10 +88,12 @@ struct Evaluation<'a> {
 impl Evaluation<'_> {
     fn compare(&self, range: Range) -> CheckResult {
         let CheckPlan { name, metric, statistic, min_samples, .. } = self.check;
-        let CheckSamples { values, problems, without_outages, .. } = &self.samples;
+        let CheckSamples { values, problems, .. } = &self.samples;
+        let values = self.find_sufficient_bounds(range).unwrap_or(values);
         let counts_evaluations = self.monitor.is_some() && *statistic == Statistic::FailureRate;
         let mut count = if counts_evaluations { problems.count() } else { values.count() };
         let measured = self.measure(values, range).filter(|_| count >= *min_samples);
+        let unmeasured = self.describe_unmeasured().unwrap_or_default();
         let (outcome, message) = match &measured {
             Some(Measured { measurement, subject, samples }) => {
                 let (outcome, note) = self.decide(measurement, range);
@@ -99,13 +101,14 @@ impl Evaluation<'_> {
                 let (value, required) = (self.describe_value(measurement, count), self.describe_range(range));
                 (outcome, format!("{}{subject} is {value}; must be {required}{note}", self.title()))
             }
-            None => (Outcome::Inconclusive, format!("{} is unknown: {}", self.title(), self.explain_unknown(count))),
+            None => (
+                Outcome::Inconclusive,
+                format!("{} is unknown: {}{unmeasured}", self.title(), self.explain_unknown(count)),
+            ),
         };
         let finite = |number: f64| number.is_finite().then_some(number);
         let part = |select: fn(&Measurement) -> f64| measured.as_ref().and_then(|it| finite(select(&it.measurement)));
         let is_baseline = *statistic == Statistic::Change && count >= *min_samples && self.describe_gaps().is_none();
-        // An outage would raise the baseline, and hide a later regression.
-        let mean = || finite(without_outages.as_ref().unwrap_or(values).mean(self.confidence)?.value);
         let evidence = Evidence {
             metric: metric.name.clone(),
             statistic: Some(*statistic),
@@ -115,7 +118,7 @@ impl Evaluation<'_> {
             min: finite(range.min),
             max: finite(range.max),
             samples: count,
-            mean: is_baseline.then(mean).flatten(),
+            mean: is_baseline.then(|| finite(values.mean(self.confidence)?.value)).flatten(),
             accepted: false,
         };
         CheckResult { status: CheckStatus { name: name.clone(), outcome, message }, evidence }
@@ -195,9 +198,7 @@ impl Evaluation<'_> {
             measurement.compare(range, self.needs_proof),
             self.describe_gaps().or_else(|| self.describe_worst_case(range)),
         ) {
-            (Verdict::Failed, _) => {
-                self.describe_outages(range).map_or((Outcome::Failed, String::new()), |it| (Outcome::Inconclusive, it))
-            }
+            (Verdict::Failed, _) => (Outcome::Failed, String::new()),
             (_, Some(gaps)) => (Outcome::Inconclusive, gaps),
             (Verdict::Inconclusive, None) => (Outcome::Inconclusive, "; the interval contains the threshold".into()),
             (Verdict::Passed, None) if is_within => (Outcome::Succeeded, String::new()),
@@ -205,23 +206,36 @@ impl Evaluation<'_> {
         }
     }
 
-    /// Returns the end of a message if a check would not fail without the durations that include an outage of the operator.
-    fn describe_outages(&self, range: Range) -> Option<String> {
-        let without_outages = self.samples.without_outages.as_ref()?;
-        let verdict = self.measure(without_outages, range).map(|it| it.measurement.compare(range, self.needs_proof));
-        let count = self.samples.values.count().saturating_sub(without_outages.count());
-        (verdict != Some(Verdict::Failed)).then(|| {
-            format!("; in {count} of the cycles, the duration includes a time in which the operator was down or could not reach the API server")
-        })
+    /// Returns whether the metric is the duration of a cycle or phase.
+    const fn is_duration(&self) -> bool {
+        matches!(self.check.metric.source, MetricSource::Cycle | MetricSource::Phase(_))
     }
 
-    /// Returns the end of a message if the recoveries that were not measured could change the outcome.
+    /// Returns the upper bounds of all durations if too few durations were measured, but even the bounds are within the maximum.
+    fn find_sufficient_bounds(&self, range: Range) -> Option<&Samples> {
+        let CheckSamples { values, worst_case, .. } = &self.samples;
+        let lacks_samples = self.is_duration() && values.count() < self.check.min_samples;
+        let is_limit =
+            !range.min.is_finite() && ![Statistic::Change, Statistic::GrowthPerHour].contains(&self.check.statistic);
+        worst_case.as_ref().filter(|_| lacks_samples && is_limit && self.describe_worst_case(range).is_none())
+    }
+
+    /// Returns the end of a message if the durations that were not measured could change the outcome.
     fn describe_worst_case(&self, range: Range) -> Option<String> {
-        let worst_case = self.samples.worst_case.as_ref()?;
-        let Measured { measurement, .. } = self.measure(worst_case, range)?;
-        let count = worst_case.count().saturating_sub(self.samples.values.count());
-        (measurement.compare(range, self.needs_proof) != Verdict::Passed)
-            .then(|| format!("; {count} of the recoveries could not be measured, and may have taken too long"))
+        let Measured { measurement, .. } = self.measure(self.samples.worst_case.as_ref()?, range)?;
+        self.describe_unmeasured().filter(|_| measurement.compare(range, self.needs_proof) != Verdict::Passed)
+    }
+
+    /// Returns the end of a message with the number of durations that were not measured.
+    fn describe_unmeasured(&self) -> Option<String> {
+        let count = self.samples.worst_case.as_ref()?.count().saturating_sub(self.samples.values.count());
+        Some(if self.is_duration() {
+            format!(
+                "; in {count} of the cycles, the duration is unknown, because the operator was down or could not reach the API server"
+            )
+        } else {
+            format!("; {count} of the recoveries could not be measured, and may have taken too long")
+        })
     }
 
     /// Returns the end of a message if too many samples are missing for a success.

@@ -683,22 +683,31 @@ fn threshold_that_no_request_can_exceed_is_rejected() {
 }
 
 #[test]
-fn outage_of_operator_does_not_fail_check_of_duration() {
+fn outage_of_operator_does_not_decide_check_of_duration() {
     use RunPhase::{Failed, Inconclusive, Succeeded};
+    let unknown = "in 1 of the cycles, the duration is unknown, because the operator was down";
     for metric in ["cycle", "phases.work"] {
         // The first cycle takes 61 seconds, and the others take 1 second.
-        for (max, phase, part) in [
-            ("2m", Succeeded, "(3 samples)"),
-            ("10s", Inconclusive, "in 1 of the cycles, the duration includes a time in which the operator was down"),
-            ("500ms", Failed, "must be at most 500 ms"),
+        for (cycles, fields, phase, part) in [
+            (3, json!({"max": "2m"}), Succeeded, "(2 samples)"),
+            (1, json!({"max": "2m"}), Succeeded, "is 61 s"),
+            (3, json!({"max": "10s"}), Inconclusive, unknown),
+            (1, json!({"max": "10s"}), Inconclusive, unknown),
+            (3, json!({"max": "500ms"}), Failed, "(2 samples)"),
+            (3, json!({"statistic": "Mean", "min": "10s"}), Failed, "2 samples"),
+            (3, json!({"statistic": "Ratio", "metric": OUTPUT, "per": metric, "min": "9"}), Succeeded, "is 10"),
         ] {
-            let mut world = World::new(spec(3, check(json!({"metric": metric, "statistic": "Max", "max": max}))));
+            let mut world =
+                World::new(spec(cycles, check(merge(json!({"metric": metric, "statistic": "Max"}), fields))));
             while world.status().current_section.is_none() {
                 world.reconcile_until_crash(1);
             }
             world.now += TimeDelta::minutes(1);
             world.restarted_at = Some(world.now);
-            expect(&execute_with(world, |_, _| StepResult::succeeded()), phase, part);
+            let status = execute_with(world, |_, _| returning(json!({"x": 10})));
+            expect(&status, phase, part);
+            // Later runs read their baseline from the metrics.
+            assert_eq!(status.metrics.iter().any(|it| it.name == metric), cycles > 1);
         }
     }
 }

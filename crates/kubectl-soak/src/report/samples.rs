@@ -127,6 +127,7 @@ fn section_record(
         }
         records.push(PhaseRecord {
             was_suspended: false,
+            had_outage: false,
             name: (*name).into(),
             attempts: 1,
             started_at: time_at(now),

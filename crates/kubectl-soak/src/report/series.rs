@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 
 use soak_api::{
     names::reason,
-    records::CycleRecord,
+    records::{CycleRecord, PhaseRecord},
     status::{Outcome, OutputValue},
     step::InjectStep,
 };
@@ -62,14 +62,14 @@ pub(super) fn unit(metric: &str) -> &'static str {
 pub fn series(cycles: &[CycleRecord]) -> Vec<Series> {
     let mut all =
         SeriesCollection { started_at: cycles.first().map(|cycle| cycle.started_at), ..SeriesCollection::default() };
+    let is_measured = |phase: &PhaseRecord| !phase.was_suspended && !phase.had_outage;
     for cycle in cycles.iter().filter(|cycle| cycle.outcome == Outcome::Succeeded) {
-        let was_suspended = cycle.phases.iter().any(|phase| phase.was_suspended);
-        all.add(cycle, "cycle".to_owned(), cycle.seconds.filter(|_| !was_suspended));
+        all.add(cycle, "cycle".to_owned(), cycle.seconds.filter(|_| cycle.phases.iter().all(is_measured)));
     }
     // The values of an unaffected system would hide those under the fault.
     let had_effect = |cycle: &CycleRecord| cycle.failure.as_ref().is_none_or(|it| it.reason != reason::NO_EFFECT);
     for cycle in cycles.iter().filter(|cycle| had_effect(cycle)) {
-        for phase in cycle.phases.iter().filter(|phase| phase.outcome == Outcome::Succeeded && !phase.was_suspended) {
+        for phase in cycle.phases.iter().filter(|phase| phase.outcome == Outcome::Succeeded && is_measured(phase)) {
             all.add(cycle, format!("phases.{}", phase.name), phase.seconds);
         }
     }
