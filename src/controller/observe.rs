@@ -54,6 +54,9 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
     let cached = cache.observations(&ValidationKey { attempt: soak_engine::run_attempt(run), digest });
     // The monitors must receive new credentials before the steps are observed.
     let monitors = monitors::observe(ctx, plan, run, &status, (cache, &clusters));
+    // A watch can catch up at any time, so this check must precede the observation of the steps.
+    let is_outdated = |key: &&StepKey| cache.step(key).handle.is_some_and(|handle| handle.is_catching_up());
+    let outdated_steps = active_steps.iter().filter(is_outdated).cloned().collect();
     let steps = match plan {
         Ok(plan) if !active_steps.is_empty() => {
             observe_steps(ctx, plan, run, &status, (cache, &clusters), active_steps)
@@ -66,6 +69,7 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
         // The reconciler knows the stored spec.
         spec_changed: false,
         steps,
+        outdated_steps,
         validation: cached.validation,
         record_section: cached.record.0,
         record: cached.record.1,

@@ -240,24 +240,25 @@ fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, 
     let Some(finished_at) = phase.steps.iter().filter_map(|step| step.finished_at).max() else { return false };
     let mut active = plan.steps.iter().zip(&phase.steps).filter(|(_, step)| step.state == StepState::Active);
     active.any(|(step_plan, step)| {
-        // A stopped pod or injection still reports its result.
-        let keeps_result = matches!(step_plan.action, Action::Pod(_) | Action::Inject(_));
-        let mut due_at = finished_at;
-        if let Some(name) = step.cluster.as_deref().filter(|_| !keeps_result) {
-            let outage = context.observations.clusters.get(name).and_then(|cluster| cluster.outage.as_ref());
-            due_at = outage.map_or(due_at, |outage| due_at.max(outage.end));
-            // The timeout of the step limits the wait.
-            if step::describe_unreachable_cluster(step, context).is_some()
-                || clusters::may_be_behind(name, due_at, context)
-            {
+        let key = attempt_key(plan, step, section);
+        let is_unknown = !step_plan.action.is_internal()
+            && step.running_at.is_some()
+            && matches!(
+                context.observations.steps.get(&key),
+                Some(StepObservation::Unknown | StepObservation::Searching)
+            );
+        // A stopped pod or injection still reports its result. For other steps, their timeout limits the wait.
+        if !matches!(step_plan.action, Action::Pod(_) | Action::Inject(_)) {
+            let awaits_cluster = step.cluster.as_deref().is_some_and(|name| {
+                is_unknown
+                    || step::describe_unreachable_cluster(step, context).is_some()
+                    || clusters::may_be_behind(name, finished_at, context)
+            });
+            if awaits_cluster || context.observations.outdated_steps.contains(&key) {
                 return true;
             }
         }
-        let observation = context.observations.steps.get(&attempt_key(plan, step, section));
-        !step_plan.action.is_internal()
-            && step.running_at.is_some()
-            && matches!(observation, Some(StepObservation::Unknown | StepObservation::Searching))
-            && !context.has_reached(due_at + OBSERVATION_TIMEOUT)
+        is_unknown && !context.has_reached(finished_at + OBSERVATION_TIMEOUT)
     })
 }
 

@@ -183,13 +183,13 @@ impl Fetcher {
 
     /// Returns the response to a request, or `None` while the operator connects to the cluster of the Service.
     async fn send_request(&mut self, it: &HttpMonitor) -> Result<Option<Vec<Subject>>, String> {
-        let mut cluster_name = String::new();
+        let (mut cluster_name, mut service_cluster) = (String::new(), None);
         let request: BoxFuture<'_, Result<Result<Value, RequestFailure>, String>> = if let Some(service) = &it.service {
             let request = ServiceRequest::new(service, &self.ctx.namespace, None, &it.headers, None)?;
             let MonitorCluster { name, connection } = self.cluster.borrow_and_update().clone();
             let Some(cluster) = connection? else { return Ok(None) };
             let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
-            cluster_name = name;
+            (cluster_name, service_cluster) = (name, Some(cluster));
             async move { request.send(&client).await.map_err(|failure| failure.message) }.boxed()
         } else {
             let request = build_request(it.url.as_deref().unwrap_or_default(), &it.headers, it.ca_bundle.as_deref())?;
@@ -208,6 +208,9 @@ impl Fetcher {
             Ok(Err(message)) => return Err(message),
             Err(_) => empty_response("no complete response in time"),
         };
+        if let Some(cluster) = service_cluster.filter(|_| !matches!(response["status"].as_u64(), Some(100..400))) {
+            cluster.confirm_service_proxy().await?;
+        }
         response["durationMilliseconds"] = json!(millis);
         // Without timeouts, the samples would lack the slowest requests.
         let sample = (timed_out || response["status"] != json!(0)).then(|| f64::from(millis));

@@ -192,6 +192,11 @@ impl StepHandle {
         self.lease.as_ref().is_none_or(Lease::is_alive)
     }
 
+    /// See [`Lease::is_catching_up`].
+    pub fn is_catching_up(&self) -> bool {
+        self.lease.as_ref().is_some_and(Lease::is_catching_up)
+    }
+
     /// Records that the attempt's object exists.
     pub(super) fn mark_existing(&self) {
         self.existed.store(true, Ordering::Relaxed);

@@ -51,14 +51,18 @@ impl StepKind for HttpStep {
             Ok(Ok(response)) => Ok(response),
             Err(elapsed) => Err(elapsed),
         };
+        let milliseconds = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let has_succeeded = matches!(&response, Ok(Ok(response)) if response["status"].as_u64() < Some(400));
+        if self.service.is_some()
+            && !has_succeeded
+            && let Err(message) = ctx.cluster.confirm_service_proxy().await
+        {
+            return StartedStep::finished(StepResult::transient(reason::CLUSTER_UNREACHABLE, message));
+        }
         StartedStep::finished(match response {
             Ok(Ok(mut response)) => {
-                response["durationMilliseconds"] =
-                    json!(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
-                match find_gateway_error(ctx, self, &response).await {
-                    Some(result) => result,
-                    None => evaluate_response(ctx, &Arc::new(response)),
-                }
+                response["durationMilliseconds"] = json!(milliseconds);
+                evaluate_response(ctx, &Arc::new(response))
             }
             Ok(Err(RequestFailure { reason, message, transient: true })) => StepResult::transient(reason, message),
             Ok(Err(RequestFailure { reason, message, transient: false })) => StepResult::failed(reason, message),
@@ -83,15 +87,6 @@ impl StepKind for HttpStep {
         }
         vec![access.object_permission(proxy_verb(self.method.as_deref())).with_subresource("proxy")]
     }
-}
-
-/// Returns a failure if an error response can be from a gateway in front of the API server, and not from the Service.
-async fn find_gateway_error(ctx: &StepContext<'_>, step: &HttpStep, response: &Value) -> Option<StepResult> {
-    let status = response["status"].as_u64().filter(|status| step.service.is_some() && *status >= 400)?;
-    let failure = ctx.cluster.confirm_identity().await.err()?;
-    let message =
-        format!("the status {status} may not be from the Service, because its API server is unreachable: {failure}");
-    Some(StepResult::transient(reason::CLUSTER_UNREACHABLE, message))
 }
 
 enum HttpRequest {

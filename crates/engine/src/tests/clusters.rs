@@ -511,7 +511,8 @@ fn background_step_is_not_stopped_until_its_cluster_returns() {
         world.advance_seconds(60);
         if returns {
             world.clusters.insert("far".into(), ClusterObservation { outage: Some(cut_at..world.now), ..reachable() });
-            world.advance_seconds(5);
+            world.outdated_steps.push(load.clone());
+            world.advance_seconds(60);
             assert_eq!(world.step("load").state, StepState::Active, "the watch can still have the old object");
             world.finish_step(load, StepResult::failed(expected, ""));
         }

@@ -104,6 +104,7 @@ pub struct World {
     pub step_observations: BTreeMap<StepKey, StepObservation>,
     /// Time of the last restart of the operator.
     pub restarted_at: Option<DateTime<Utc>>,
+    pub outdated_steps: Vec<StepKey>,
     /// End of the last outage of the API server.
     pub interrupted_at: Option<DateTime<Utc>>,
     pub deleted: bool,
@@ -159,6 +160,7 @@ impl World {
             phases: Vec::new(),
             step_observations: BTreeMap::new(),
             restarted_at: None,
+            outdated_steps: Vec::new(),
             interrupted_at: None,
             deleted: false,
             notifications: Vec::new(),
@@ -266,6 +268,7 @@ impl World {
         let arrived = |record: &RecordRef| self.records.contains(&(record.section, record.cycle, status.attempt));
         Observations {
             since: self.restarted_at,
+            outdated_steps: self.outdated_steps.clone(),
             interrupted_at: self.interrupted_at,
             spec_changed: self.started_with().is_some(),
             steps,

@@ -21,7 +21,7 @@ mod watch_loop;
 
 pub use watch_loop::{WATCH_TIMEOUT_SECONDS, watch_backoff};
 
-use std::sync::Arc;
+use std::{io, sync::Arc};
 
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, api::ObjectMeta};
@@ -133,6 +133,20 @@ impl Cluster {
         confirm_identity(self.clients.operator(), &self.identity).await.inspect_err(|_| self.check_connection())
     }
 
+    /// Checks that an error or a timeout of a Service was not caused by the API server of another cluster, or by a gateway in front of it.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message if the API server is unreachable.
+    pub async fn confirm_service_proxy(&self) -> Result<(), String> {
+        let cause = match tokio::time::timeout(remote::CHECK_TIMEOUT, self.confirm_identity()).await {
+            Ok(Ok(())) => return Ok(()),
+            Ok(Err(failure)) => failure.message,
+            Err(_) => "no response in time".into(),
+        };
+        Err(format!("failed to reach the API server that forwards requests to the Service: {cause}"))
+    }
+
     /// Requests a check of the connection, for example after a failed request.
     pub fn check_connection(&self) {
         self.check_request.notify_one();
@@ -145,6 +159,7 @@ impl Cluster {
         wake: &Wake,
         on_failure: &OnWatchFailure,
     ) -> Self {
+        let client = &with_identity_check(client, identity);
         let clients = ImpersonatingClients::without_impersonation(client);
         // Until a check finds the cluster unreachable, steps and monitors use the last known state of their objects.
         let (count_failure, request) = (on_failure.clone(), check.clone());
@@ -156,7 +171,7 @@ impl Cluster {
         });
         Self {
             kinds: Arc::default(),
-            watches: Watches::with_identity(identity, clients.clone(), wake.clone(), on_failure.clone()),
+            watches: Watches::new(clients.clone(), wake.clone(), on_failure.clone()),
             pods: PodCache::new_remote(client, namespace, wake.clone(), on_failure),
             granted_permissions: Arc::default(),
             existing_accounts: Arc::default(),
@@ -166,6 +181,31 @@ impl Cluster {
             check_request: check.clone(),
         }
     }
+}
+
+/// Returns a client that confirms the identity of the cluster before each list and watch, and after each 404 of the API server. Otherwise,
+/// a second cluster or a gateway behind the same URL could decide the result of a step.
+fn with_identity_check(client: &Client, identity: &str) -> Client {
+    let (inner, identity) = (client.clone(), Arc::<str>::from(identity));
+    let send = move |request: http::Request<kube::client::Body>| {
+        let (client, identity) = (inner.clone(), identity.clone());
+        async move {
+            // The request has changed nothing, so callers can repeat it as after a refused connection.
+            let refused = |failure: ApiFailure| io::Error::new(io::ErrorKind::ConnectionRefused, failure.message);
+            let verb = request.extensions().get::<&'static str>().copied().unwrap_or_default();
+            let is_next_page = request.uri().query().is_some_and(|query| query.contains("continue="));
+            if identity.starts_with("uid:") && (verb.starts_with("watch") || verb.starts_with("list") && !is_next_page)
+            {
+                confirm_identity(&client, &identity).await.map_err(refused)?;
+            }
+            let response = client.send(request).await?;
+            if response.status() == http::StatusCode::NOT_FOUND && verb != client::PROXY_REQUEST {
+                confirm_identity(&client, &identity).await.map_err(refused)?;
+            }
+            Ok::<_, tower::BoxError>(response)
+        }
+    };
+    Client::new(tower::service_fn(send), client.default_namespace())
 }
 
 /// Checks that `client` reaches the cluster with this identity.
@@ -197,11 +237,26 @@ mod tests {
     use crate::fair;
 
     #[tokio::test]
-    async fn gateway_that_finds_nothing_is_not_confirmed() {
+    async fn response_of_gateway_does_not_count_as_missing_object() {
         let respond = |_: http::Request<Body>| async { http::Response::builder().status(404).body(Body::empty()) };
         let client = Client::new(tower::service_fn(respond), "default");
         for identity in ["uid:7,endpoint:1", "endpoint:1"] {
-            assert_eq!(confirm_identity(&client, identity).await.unwrap_err().class, Class::Transient);
+            let namespaces = Api::<Namespace>::all(with_identity_check(&client, identity));
+            let failure = ApiFailure::from(namespaces.get_opt("shop").await.unwrap_err());
+            assert_eq!((failure.class, failure.ambiguous), (Class::Transient, false));
+            assert!(failure.message.contains("leads to another server"), "{failure}");
+        }
+    }
+
+    #[tokio::test]
+    async fn other_cluster_is_neither_listed_nor_watched() {
+        let body = br#"{"metadata": {"resourceVersion": "1", "uid": "7"}, "items": []}"#;
+        let respond = |_: http::Request<Body>| async { http::Response::builder().body(Body::from(body.to_vec())) };
+        let client = Client::new(tower::service_fn(respond), "default");
+        for (identity, is_same) in [("uid:7,endpoint:1", true), ("uid:8,endpoint:1", false)] {
+            let namespaces = Api::<Namespace>::all(with_identity_check(&client, identity));
+            assert_eq!(namespaces.list(&kube::api::ListParams::default()).await.is_ok(), is_same);
+            assert_eq!(namespaces.watch(&kube::api::WatchParams::default(), "1").await.is_ok(), is_same);
         }
     }
 

@@ -42,7 +42,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 /// Minimum interval between requested checks.
 const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum duration of a check.
-const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 /// Duration after which a check counts as an outage, even if it succeeds.
 const SLOW_CHECK: Duration = Duration::from_secs(2);
 /// Maximum length of a server's version in bytes.

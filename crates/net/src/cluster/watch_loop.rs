@@ -2,7 +2,6 @@
 
 use std::{
     fmt::Debug,
-    sync::Arc,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
@@ -48,8 +47,6 @@ pub(super) struct WatchSelector {
     pub(super) page_size: Option<u32>,
     /// Whether a new list follows an outage, so that the receiver learns when the outage has ended.
     pub(super) lists_after_outage: bool,
-    /// Identity of the cluster. If it is set, a list from another server counts as an outage.
-    pub(super) identity: Option<Arc<str>>,
 }
 
 /// Returns the backoff for watches of the operator's own resources. The default of kube is up to a minute, which would delay reverts.
@@ -74,7 +71,7 @@ pub(super) async fn watch_objects<K>(
 ) where
     K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    let WatchSelector { labels, fields, streamed, page_size, lists_after_outage, identity } = selection;
+    let WatchSelector { labels, fields, streamed, page_size, lists_after_outage } = selection;
     let config = watcher::Config { label_selector: labels, field_selector: fields, ..watcher::Config::default() };
     let mut config = config.timeout(WATCH_TIMEOUT_SECONDS).page_size(page_size.unwrap_or(PAGE_SIZE));
     if streamed {
@@ -92,12 +89,7 @@ pub(super) async fn watch_objects<K>(
                 config.page_size = Some((size / 4).max(1));
                 break;
             }
-            let mut event = event.map_err(|error| classify_watch_error(&error));
-            if let (Ok(Event::InitDone), Some(identity)) = (&event, &identity)
-                && let Err(failure) = super::confirm_identity(&api.clone().into_client(), identity).await
-            {
-                event = Err(ApiFailure { class: Class::Transient, ..failure });
-            }
+            let event = event.map_err(|error| classify_watch_error(&error));
             let pause = event.as_ref().err().map(|failure| failures.next_backoff(failure.class));
             // The start of a list is not a successful response.
             if event.as_ref().is_ok_and(|event| !matches!(event, Event::Init)) {
@@ -202,26 +194,6 @@ mod tests {
         let watch = watch_objects(api, selection, |event| lists += usize::from(matches!(event, Ok(Event::InitDone))));
         assert!(tokio::time::timeout(MAX_BACKOFF, watch).await.is_err());
         assert_eq!(lists, 2);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn list_from_other_cluster_is_not_completed() {
-        for (identity, is_completed) in [("uid:7,endpoint:1", true), ("uid:8,endpoint:1", false)] {
-            let serve = |request: http::Request<kube::client::Body>| async move {
-                if request.uri().to_string().contains("watch=true") {
-                    std::future::pending::<()>().await;
-                }
-                let body = br#"{"metadata": {"resourceVersion": "1", "uid": "7"}, "items": []}"#;
-                http::Response::builder().body(kube::client::Body::from(body.to_vec()))
-            };
-            let api = Api::<k8s_openapi::api::core::v1::Pod>::all(kube::Client::new(tower::service_fn(serve), "n"));
-            let identity = Some(identity.into());
-            let (selection, mut lists) =
-                (WatchSelector { lists_after_outage: true, identity, ..Default::default() }, 0);
-            let watch = watch_objects(api, selection, |it| lists += usize::from(matches!(it, Ok(Event::InitDone))));
-            assert!(tokio::time::timeout(MAX_BACKOFF, watch).await.is_err());
-            assert_eq!(lists > 0, is_completed);
-        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -63,8 +63,6 @@ struct SharedWatch {
 }
 
 struct Inner {
-    /// Identity of the cluster.
-    identity: Arc<str>,
     clients: ImpersonatingClients,
     wake: Wake,
     on_failure: OnWatchFailure,
@@ -91,23 +89,12 @@ pub struct Lease {
 }
 
 impl Watches {
-    /// Creates an object without watches for the operator's cluster. Must be called within a Tokio runtime.
+    /// Creates an object without watches. Must be called within a Tokio runtime.
     ///
     /// `wake` is called for each run that has a lease for a changed object, and `on_failure` for each failure of a watch.
     pub fn new(clients: ImpersonatingClients, wake: Wake, on_failure: OnWatchFailure) -> Self {
-        Self::with_identity(super::OPERATOR_CLUSTER, clients, wake, on_failure)
-    }
-
-    /// Creates an object without watches for the cluster with this identity.
-    pub(super) fn with_identity(
-        identity: &str,
-        clients: ImpersonatingClients,
-        wake: Wake,
-        on_failure: OnWatchFailure,
-    ) -> Self {
         Self {
             inner: Arc::new(Inner {
-                identity: identity.into(),
                 clients,
                 wake,
                 on_failure,
@@ -169,11 +156,11 @@ impl Watches {
             let api = kind.api(client, namespace);
             let types = TypeMeta { api_version: kind.resource.api_version.clone(), kind: kind.resource.kind.clone() };
             let page_size = self.inner.clients.impersonates().then_some(OPERATOR_CLUSTER_PAGE_SIZE);
-            let (restart, identity) = (self.inner.restart.clone(), Some(self.inner.identity.clone()));
-            let selection = WatchSelector { page_size, lists_after_outage: true, identity, ..WatchSelector::default() };
+            let restart = self.inner.restart.clone();
             let work = async move {
                 loop {
-                    let followed = watch_objects(api.clone(), selection.clone(), |event| {
+                    let selection = WatchSelector { page_size, lists_after_outage: true, ..WatchSelector::default() };
+                    let followed = watch_objects(api.clone(), selection, |event| {
                         if let Err(failure) = &event {
                             tracing::debug!(reason = failure.class.reason(), error = %failure, kind = types.kind, "watch failed; restarting it");
                             on_failure("shared", failure);
@@ -184,9 +171,10 @@ impl Watches {
                         }
                     });
                     tokio::select! {
-                        () = followed => {}
-                        () = wait_until_behind(&sink) => tracing::debug!(kind = types.kind, "watch fell behind; restarting it"),
+                        biased;
                         () = restart.notified() => tracing::debug!(kind = types.kind, "outage ended; restarting watch"),
+                        () = wait_until_behind(&sink) => tracing::debug!(kind = types.kind, "watch fell behind; restarting it"),
+                        () = followed => {}
                     }
                 }
             };
@@ -239,6 +227,10 @@ impl Watches {
 
     /// Restarts all watches. After an outage, their connections can be dead without an error.
     pub(super) fn restart(&self) {
+        let states: Vec<_> = lock(&self.inner.watches).values().map(|watch| watch.state.clone()).collect();
+        for state in states {
+            lock(&state).record_outage();
+        }
         self.inner.restart.notify_waiters();
     }
 
@@ -277,6 +269,11 @@ impl Lease {
     /// Returns whether the watch has failed and has not caught up yet. For some seconds, it still returns the last known state.
     pub fn is_interrupted(&self) -> bool {
         lock(&self.state).failure.is_some()
+    }
+
+    /// Returns whether the watch must complete a list to catch up after an outage. The end of that list wakes the run.
+    pub fn is_catching_up(&self) -> bool {
+        lock(&self.state).is_catching_up()
     }
 
     /// Returns the memory that the leased object takes after [`lookup`](Self::lookup), in bytes.

@@ -178,6 +178,18 @@ impl WatchState {
         }
     }
 
+    /// Marks the objects as outdated until the next list is complete. A connection that hangs reports no failure.
+    pub(super) fn record_outage(&mut self) {
+        if self.synced && self.failure.is_none() {
+            self.failure = Some(ApiFailure::definite(Class::Transient, "the connection was interrupted"));
+            self.confirmed = false;
+        }
+    }
+
+    pub(super) fn is_catching_up(&self) -> bool {
+        self.failure.as_ref().is_some_and(|failure| failure.class == Class::Transient || self.listing.is_some())
+    }
+
     /// Returns whether a list has started. The known objects can then be older than a response of the API server.
     pub(super) fn has_started(&self) -> bool {
         self.synced || self.listing.is_some()
@@ -648,5 +660,17 @@ mod tests {
         state.objects.insert("a".into(), CachedObject::Json { text, version: None });
         state.add_lease(None, "");
         assert!(state.objects().is_err());
+    }
+
+    #[test]
+    fn watch_catches_up_with_first_list_after_outage() {
+        let (types, mut state) = (types(), synced(&[object("a", "1")]));
+        state.record_outage();
+        for event in [Event::Init, Event::InitApply(object("a", "1"))] {
+            state.handle_event(Ok(event), &types);
+            assert!(state.is_catching_up() && state.objects().is_ok());
+        }
+        assert_eq!(state.handle_event(Ok(Event::InitDone), &types), [run("one")]);
+        assert!(!state.is_catching_up());
     }
 }
