@@ -1369,7 +1369,7 @@ spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                     revertedAt:
-                      description: Time at which the operator has verified that the fault no longer exists.
+                      description: Time at which the operator has verified that the fault no longer exists. For a helper on a node, time at which the helper exited.
                       format: date-time
                       nullable: true
                       type: string

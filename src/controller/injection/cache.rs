@@ -1,7 +1,7 @@
 //! Cache of observations about injections between two reconciles. After a restart, the operator collects them again.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant},
 };
@@ -40,8 +40,10 @@ struct Inner {
     writes_pending_until: HashMap<usize, Instant>,
     /// Whether a revert may already have patched the target, by the index of the journal entry.
     patched: HashMap<usize, Arc<AtomicBool>>,
-    /// Whether the last check of the fault could not reach the cluster of the targets.
-    missed_last_check: bool,
+    /// Indexes of the journal entries whose last check could not reach their cluster.
+    missed_checks: HashSet<usize>,
+    /// Early end of the fault that the repetition of such a check has found.
+    late_check: Option<EntryObservation>,
     health: Option<RecoveryWatch>,
     /// Latest time at which the operator had no credentials to check the recovery.
     interrupted_at: Option<DateTime<Utc>>,
@@ -191,13 +193,30 @@ impl InjectionCache {
         self.inner.lock().patched.entry(index).or_insert_with(|| Arc::new(is_resumed.into())).clone()
     }
 
-    /// Records that the last check of the fault could not reach the cluster of the targets.
-    pub(super) fn record_missed_last_check(&self) {
-        self.inner.lock().missed_last_check = true;
+    /// Records that the last check of a journal entry could not reach its cluster.
+    pub(super) fn record_missed_check(&self, index: usize) {
+        self.inner.lock().missed_checks.insert(index);
     }
 
-    pub(super) fn missed_last_check(&self) -> bool {
-        self.inner.lock().missed_last_check
+    /// Executes `check` once if the last check of a journal entry was missed. Call this before the revert, which hides whether the fault
+    /// still existed.
+    pub(super) async fn repeat_missed_check(
+        &self,
+        index: usize,
+        check: impl Future<Output = Option<EntryObservation>>,
+    ) {
+        if !self.inner.lock().missed_checks.remove(&index) {
+            return;
+        }
+        if let Some(end @ (EntryObservation::Ended { by_client: true, .. } | EntryObservation::Failed { .. })) =
+            check.await
+        {
+            self.inner.lock().late_check = Some(end.shorten());
+        }
+    }
+
+    pub(super) fn late_check(&self) -> Option<EntryObservation> {
+        self.inner.lock().late_check.clone()
     }
 
     /// Records that the operator can't check the recovery now.

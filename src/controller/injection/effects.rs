@@ -188,6 +188,16 @@ impl InjectionReconciler<'_> {
         Ok(result)
     }
 
+    /// Reverts the fault of a journal entry.
+    async fn revert(&self, context: &FaultContext<'_>, index: usize, entry: &JournalEntry) -> EntryObservation {
+        let check = async { timeout(LAST_CHECK_TIMEOUT, Box::pin(faults::check(context, entry))).await.ok()? };
+        self.cache.repeat_missed_check(index, check).await;
+        match self.wait_for_owner(entry) {
+            Some(waiting) => waiting,
+            None => self.classify_failure(faults::revert(context, entry).await),
+        }
+    }
+
     /// Injects, checks or reverts the faults of journal entries concurrently. Returns whether there are new observations.
     async fn perform_entries(
         &self,
@@ -222,9 +232,6 @@ impl InjectionReconciler<'_> {
                 Err(_) => Err("the cluster does not respond".into()),
             };
         }
-        if cluster.is_err() && has_checked_fault && !reverts {
-            self.cache.record_missed_last_check();
-        }
         let missing_cluster = match &cluster {
             Err(message) => Some(self.handle_missing_cluster(&identity.namespace, message).await),
             Ok(_) => None,
@@ -234,6 +241,9 @@ impl InjectionReconciler<'_> {
             let (identity, cluster, missing_cluster) = (&identity, cluster.as_ref().ok(), missing_cluster.clone());
             with_target_memory(async move {
                 let Some(cluster) = cluster else {
+                    if task == Task::Check && has_checked_fault {
+                        self.cache.record_missed_check(index);
+                    }
                     return (index, task, missing_cluster.filter(|_| task != Task::Check), None);
                 };
                 // Only a planned entry can still change because of an earlier request.
@@ -261,10 +271,7 @@ impl InjectionReconciler<'_> {
                     }
                     Task::Check => (index, task, faults::check(&context, entry).await, None),
                     Task::Revert => {
-                        let outcome = match self.wait_for_owner(entry) {
-                            Some(waiting) => waiting,
-                            None => self.classify_failure(faults::revert(&context, entry).await),
-                        };
+                        let outcome = self.revert(&context, index, entry).await;
                         // The engine soon decides whether the fault has ended.
                         let check_until = matches!(outcome, EntryObservation::Ended { .. })
                             .then(|| Instant::now() + TERMINATION_CHECK_TIME);

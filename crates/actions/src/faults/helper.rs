@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::{
     FaultContext, InjectionError, InjectionLimits, TOO_SLOW,
-    helper_pod::{self, HelperExit, HelperPodSpec, HelperPodState, evaluate_pod},
+    helper_pod::{self, HelperExit, HelperPodSpec, HelperPodState, evaluate_pod, exited_at},
     injection_failure, object_client, object_ref, require_permissions, resource, reverted_if_injected,
 };
 use soak_api::{
@@ -389,8 +389,8 @@ async fn try_revert(
         None | Some((_, HelperPodState::Exited(HelperExit::Unknown(_)))) => {
             revert_with_second_helper(ctx, entry, task, settings, &second).await?
         }
-        Some((_, HelperPodState::Exited(HelperExit::Succeeded | HelperExit::Interrupted))) => {
-            EntryObservation::Reverted { message: String::new() }
+        Some((pod, HelperPodState::Exited(HelperExit::Succeeded | HelperExit::Interrupted))) => {
+            EntryObservation::HelperExited { at: exited_at(pod).unwrap_or_else(clock::now) }
         }
         // Only this result tells the engine that an unconfirmed fault was active.
         Some((_, HelperPodState::Exited(HelperExit::TargetLost))) if entry.state == EntryState::Planned => {

@@ -146,6 +146,12 @@ pub(super) enum HelperPodState {
     Exited(HelperExit),
 }
 
+/// Returns the time at which a helper exited, rounded up to a whole second.
+pub(super) fn exited_at(pod: &Pod) -> Option<DateTime<Utc>> {
+    let state = pod.status.as_ref()?.container_statuses.as_ref()?.first()?.state.as_ref()?;
+    DateTime::from_timestamp(state.terminated.as_ref()?.finished_at.as_ref()?.0.as_second() + 1, 0)
+}
+
 /// Returns the time at which a helper injected its fault. Uses the start of the container, because the pod becomes ready a few seconds
 /// later.
 pub(super) fn injected_at(pod: &Pod, now: DateTime<Utc>) -> DateTime<Utc> {

@@ -105,7 +105,10 @@ fn failure_reason(status: &FailureInjectionStatus) -> Option<&str> {
 /// Returns the outputs of all injections.
 fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue)> {
     let time = |at: Option<DateTime<Utc>>| at.map(|at| OutputValue::Text(at.to_rfc3339()));
-    let active = status.injected_at.zip(status.reverted_at).map(|(from, to)| (to - from).as_seconds_f64().max(0.0));
+    // A helper can end its fault long before the operator verifies that.
+    let ended_at =
+        status.reverted_at.map(|at| status.journal.iter().filter_map(|it| it.reverted_at).max().unwrap_or(at));
+    let active = status.injected_at.zip(ended_at).map(|(from, to)| (to - from).as_seconds_f64().max(0.0));
     let text = |text: &str| (!text.is_empty()).then(|| OutputValue::Text(text.to_owned()));
     [
         ("fault", text(&status.fault)),

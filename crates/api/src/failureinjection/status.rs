@@ -252,7 +252,7 @@ pub struct JournalEntry {
     /// Time at which the fault was first observed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub injected_at: Option<DateTime<Utc>>,
-    /// Time at which the operator has verified that the fault no longer exists.
+    /// Time at which the operator has verified that the fault no longer exists. For a helper on a node, time at which the helper exited.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reverted_at: Option<DateTime<Utc>>,
     /// Latest observation of the target.

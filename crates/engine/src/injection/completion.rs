@@ -10,10 +10,13 @@ use soak_api::{
     names::{condition_type, event, reason},
     text,
 };
-use soak_plan::injection::RecoveryState;
+use soak_plan::injection::{EntryObservation, RecoveryState};
 
 /// Maximum interruption of the checks with which the time to recover still counts as measured.
 pub(super) const MAX_CHECK_GAP: TimeDelta = TimeDelta::seconds(5);
+
+/// Time after the deadline within which the operator reverts a fault, unless its requests fail (L2).
+const MAX_REVERT_DELAY: TimeDelta = TimeDelta::seconds(10);
 
 /// Returns the message of a journal entry with the name of its target.
 pub(super) fn describe_entry(entry: &JournalEntry) -> String {
@@ -58,6 +61,26 @@ impl InjectionMachine<'_> {
         self.status.failure_message = text::cut(failure, 1_024);
         let message = format!("{}: {failure}", self.status.termination_reason);
         self.emit_event(ObjectEventType::Warning, event::INJECTION_FAILED, message);
+    }
+
+    /// Reports a fault that has ended early while its cluster was unreachable.
+    pub(super) fn report_late_check(&mut self) {
+        if !["", reason::ABORTED].contains(&self.status.termination_reason.as_str()) {
+            return;
+        }
+        match &self.observations.late_check {
+            Some(EntryObservation::Failed { reason, message }) => self.start_reverting(reason, Some(message)),
+            Some(EntryObservation::Ended { message, .. }) => {
+                self.report_early_end(message);
+                self.start_reverting(reason::TARGET_MODIFIED, None);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn report_early_end(&mut self, cause: &str) {
+        let message = format!("Fault ended {}: {cause}", self.describe_early_end());
+        self.emit_event(ObjectEventType::Warning, event::FAULT_ENDED, message);
     }
 
     /// Reports a revert that the API server has refused, or that fails for some time. The operator continues to try.
@@ -118,10 +141,10 @@ impl InjectionMachine<'_> {
     }
 
     /// Returns a phrase that says when a fault ended early, such as `before its deadline`.
-    pub(super) fn describe_early_end(&self) -> &'static str {
+    fn describe_early_end(&self) -> &'static str {
         if self.was_interrupted_after_deadline() {
             "while the operator was down, possibly before its deadline"
-        } else if self.observations.missed_last_check {
+        } else if self.observations.late_check.is_some() {
             "while its cluster was unreachable, possibly before its deadline"
         } else {
             "before its deadline"
@@ -182,12 +205,23 @@ impl InjectionMachine<'_> {
             None if self.has_missed_recovery() || self.has_missed_start_or_end() => {
                 "the operator was down or could not reach the API server".into()
             }
+            None if self.was_revert_delayed() => "the operator could not revert the fault in time".into(),
             None if self.has_recovered_before_effect() => {
                 "the system was already healthy when the effect appeared".into()
             }
             None => return String::new(),
         };
         format!("; the time to recover is unknown, because {cause}")
+    }
+
+    /// Returns whether fields or toxics were reverted late, for example because of a missing permission. Other reverts can take long
+    /// without an error, because they wait for deletions.
+    fn was_revert_delayed(&self) -> bool {
+        let Some(deadline) = self.status.deadline else { return false };
+        self.status.journal.iter().any(|entry| {
+            matches!(entry.revert, RevertAction::Fields { .. } | RevertAction::Toxic(_))
+                && entry.reverted_at > Some(deadline + MAX_REVERT_DELAY)
+        })
     }
 
     /// Returns whether the system became healthy at an unknown time while the injection waited for the effect.

@@ -415,8 +415,7 @@ impl InjectionMachine<'_> {
             }
         }
         if let Some((by_client, message)) = self.find_end() {
-            let message = format!("Fault ended {}: {message}", self.describe_early_end());
-            self.emit_event(ObjectEventType::Warning, event::FAULT_ENDED, message);
+            self.report_early_end(&message);
             if by_client {
                 return self.start_reverting(reason::TARGET_MODIFIED, None);
             }
@@ -505,6 +504,7 @@ impl InjectionMachine<'_> {
     /// Reverts the fault on all targets. An entry is final only after the operator has verified the state of its target.
     fn advance_reverting(&mut self) {
         self.report_blocked_deletion();
+        self.report_late_check();
         let now = self.now;
         let gives_up =
             self.is_deleting() && self.status.revert_started_at.is_some_and(|since| since + TOXIPROXY_TIMEOUT <= now);
@@ -526,6 +526,11 @@ impl InjectionMachine<'_> {
                 (_, Some(EntryObservation::NotInjected { message, .. })) => (EntryState::NotInjected, message.as_str()),
                 (RevertAction::Nothing, _) => (EntryState::Reverted, ""),
                 (_, Some(EntryObservation::Reverted { message })) => (EntryState::Reverted, message.as_str()),
+                (_, Some(EntryObservation::HelperExited { at })) => {
+                    // The clock of the node can be wrong.
+                    entry.reverted_at = entry.injected_at.map(|start| start.max(*at).min(now));
+                    (EntryState::Reverted, "")
+                }
                 (_, Some(EntryObservation::TargetModified { message })) => (EntryState::Superseded, message.as_str()),
                 (_, Some(EntryObservation::TargetDeleted { message })) => (EntryState::TargetDeleted, message.as_str()),
                 (RevertAction::Toxic(_), Some(EntryObservation::Retrying { message })) if gives_up => {
@@ -558,7 +563,7 @@ impl InjectionMachine<'_> {
                 entry.injected_at = self.status.journaled_at;
             }
             entry.state = state;
-            entry.reverted_at = Some(now);
+            entry.reverted_at.get_or_insert(now);
             entry.message = text::cut(message, text::MESSAGE);
         }
         if !pending.is_empty() {
@@ -575,9 +580,9 @@ impl InjectionMachine<'_> {
         let affected = self.status.journal.iter().filter_map(|entry| entry.injected_at).max();
         self.status.injected_at = self.status.injected_at.or(affected);
         self.report_revert();
-        // If the last check got no response, the revert shows whether the fault had ended.
-        let follows_interruption = self.observations.has_checked_fault && self.was_interrupted_after_deadline();
-        if (follows_interruption || self.observations.missed_last_check)
+        // If the check after an interruption got no response, the revert that follows it shows whether the fault had ended.
+        if self.observations.has_checked_fault
+            && self.was_interrupted_after_deadline()
             && self.status.termination_reason.is_empty()
             && self.status.journal.iter().all(|entry| entry.state == EntryState::Superseded)
         {

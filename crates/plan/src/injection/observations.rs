@@ -75,6 +75,10 @@ pub enum EntryObservation {
     Reverted {
         message: String,
     },
+    /// A helper on the node has reverted the fault and exited.
+    HelperExited {
+        at: DateTime<Utc>,
+    },
     /// Another client has changed the target since the fault was injected. That change is kept.
     TargetModified {
         message: String,
@@ -113,6 +117,7 @@ impl EntryObservation {
             Self::Created { uid, state } => {
                 return Self::Created { uid: uid.clone(), state: Box::new(state.as_ref().clone().shorten()) };
             }
+            Self::HelperExited { .. } => return self,
             Self::Injected { message, .. }
             | Self::Terminating { message, .. }
             | Self::Ended { message, .. }
@@ -161,8 +166,8 @@ pub struct InjectionObservations {
     pub entries: BTreeMap<usize, EntryObservation>,
     /// Whether this reconcile has performed [`InjectionEffect::CheckFault`] after the deadline or an abort. An active fault has no state in `entries`.
     pub has_checked_fault: bool,
-    /// Whether that check could not reach the cluster of the targets, in this reconcile or an earlier one.
-    pub missed_last_check: bool,
+    /// Early end of the fault that this check found only when an unreachable cluster returned.
+    pub late_check: Option<EntryObservation>,
     /// Whether this reconcile has performed [`InjectionEffect::CheckEffect`] after that check.
     pub has_checked_effect: bool,
     /// Time at which the condition in `spec.effect` was true.

@@ -447,14 +447,45 @@ fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
 }
 
 #[test]
-fn fault_that_client_ends_while_its_cluster_is_unreachable_is_not_complete() {
-    let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
-    start_revert(&mut world);
-    for (missed_last_check, expected) in [(false, reason::RECOVERED), (true, reason::TARGET_MODIFIED)] {
-        let entries = [(0, EntryObservation::TargetModified { message: String::new() })].into();
-        let observations = InjectionObservations { entries, missed_last_check, ..InjectionObservations::default() };
+fn fault_that_ends_while_its_cluster_is_unreachable_is_not_complete() {
+    let ended = EntryObservation::Ended { by_client: true, message: String::new() };
+    let failed = EntryObservation::Failed { reason: reason::CONDITION_FAILED.into(), message: "crashed".into() };
+    for (abort, late_check, expected) in [
+        (false, None, reason::RECOVERED),
+        (false, Some(ended.clone()), reason::TARGET_MODIFIED),
+        (true, Some(ended), reason::TARGET_MODIFIED),
+        (false, Some(failed), reason::CONDITION_FAILED),
+    ] {
+        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+        world.injection.spec.abort = abort;
+        start_revert(&mut world);
+        let entries = [(0, EntryObservation::Reverted { message: String::new() })].into();
+        let observations = InjectionObservations { entries, late_check, ..InjectionObservations::default() };
         assert_eq!(world.decide(&observations).status.reason, expected);
     }
+}
+
+#[test]
+fn blocked_revert_does_not_count_as_time_to_recover() {
+    for (delay, is_measured) in [(2, true), (20, false)] {
+        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+        start_revert(&mut world);
+        world.advance_time(TimeDelta::seconds(delay));
+        let entries = [(0, EntryObservation::Reverted { message: String::new() })].into();
+        let status = world.decide(&InjectionObservations { entries, ..InjectionObservations::default() }).status;
+        assert_eq!(status.time_to_recover_seconds.is_some(), is_measured, "{}", status.message);
+    }
+}
+
+#[test]
+fn fault_of_helper_ends_when_helper_exits() {
+    let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+    start_revert(&mut world);
+    let at = world.now;
+    world.advance_time(TimeDelta::minutes(1));
+    let entries = [(0, EntryObservation::HelperExited { at })].into();
+    let status = world.decide(&InjectionObservations { entries, ..InjectionObservations::default() }).status;
+    assert_eq!((status.phase, status.journal[0].reverted_at), (InjectionPhase::Recovered, Some(at)));
 }
 
 #[test]
