@@ -377,6 +377,9 @@ pub struct SoakRunStatus {
     /// Failure of the cleanup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup_failure: Option<Failure>,
+    /// Names of the injections that the run keeps because their faults remain.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreverted_injections: Vec<String>,
     /// Whether the cleanup has finished, or the run has none.
     #[serde(default)]
     pub cleanup_completed: bool,
@@ -456,6 +459,7 @@ impl Default for SoakRunStatus {
             next_cycle_at: None,
             termination: None,
             cleanup_failure: None,
+            unreverted_injections: Vec::new(),
             cleanup_completed: false,
             tracked_objects: Vec::new(),
             recent_cycles: Vec::new(),

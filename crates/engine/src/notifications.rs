@@ -209,6 +209,7 @@ fn abandoned_injections(
     let observations = context.observations;
     let removed = before.tracked_objects.iter().filter(|object| {
         object.kind == "FailureInjection"
+            && !status.unreverted_injections.contains(&object.name)
             && !observations.deleted_objects.contains(&object_key(object))
             && status.tracked_objects.iter().all(|other| object_key(other) != object_key(object))
     });

@@ -5,13 +5,13 @@ use serde_json::{Value, json};
 
 use super::{Context, step::StepInput};
 use soak_api::{
-    names::{self, event},
+    names::{self, event, reason},
     status::{ClusterStatus, MAX_TRACKED_OBJECTS, RunPhase, SectionKind, SoakRunStatus, StepStatus, TrackedObject},
     step::{Action, CreatedObject, DeleteAfter},
     text,
 };
 use soak_plan::{
-    Effect, ObjectEventType, PodObservation, StepKey,
+    Effect, ObjectEventType, PodObservation, StepKey, StepObservation,
     expr::{Scope, render_json},
     names::attempt_name,
     object_key,
@@ -28,6 +28,8 @@ const UNREACHABLE_TIMEOUT: TimeDelta = TimeDelta::minutes(15);
 const POD_DELETION_TIMEOUT: TimeDelta = TimeDelta::minutes(10);
 /// Maximum number of pods whose deletion one decision requests. The API server of a tenant can report thousands.
 const MAX_POD_DELETIONS: usize = 256;
+/// Maximum number of injections that a run keeps because their faults remain.
+const MAX_UNREVERTED_INJECTIONS: usize = 5;
 /// Maximum length of the API version, kind, namespace and name of a tracked object together, as JSON.
 const MAX_REFERENCE_BYTES: usize = 1_024;
 
@@ -44,6 +46,22 @@ pub(super) fn delete_injections(status: &mut SoakRunStatus, context: &mut Contex
             && object.api_version.starts_with(names::GROUP)
     };
     delete_matching(is_injection, status, context)
+}
+
+/// Stops tracking the injections whose faults remain, because only their journals have the old values. They are deleted with the run.
+pub(super) fn keep_unreverted_injections(status: &mut SoakRunStatus, context: &Context<'_>) {
+    let metadata = &context.run.metadata;
+    let [run, uid] = [&metadata.name, &metadata.uid].map(|it| it.as_deref().unwrap_or_default());
+    for (key, observation) in &context.observations.steps {
+        if let StepObservation::Finished(result) = observation
+            && result.failure.as_ref().is_some_and(|failure| failure.reason == reason::LEFT_BEHIND)
+            && status.unreverted_injections.len() < MAX_UNREVERTED_INJECTIONS
+        {
+            let name = attempt_name(run, uid, key);
+            let injection = status.tracked_objects.extract_if(.., |object| object.name == name);
+            status.unreverted_injections.extend(injection.map(|object| object.name));
+        }
+    }
 }
 
 /// Keeps the objects of a failed phase until the cycle ends.

@@ -39,6 +39,7 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     let Some(mut section) = status.current_section.take() else { return };
     if section.outcome.is_none() {
         restart_cleanup_timeout(plan, &mut section, context);
+        objects::keep_unreverted_injections(status, context);
         if let Some((phase, resumed_at)) = section.phases.last_mut().zip(context.resumed_at()) {
             phase.had_outage |= phase.first_started_at < resumed_at.trunc_subsecs(3);
         }

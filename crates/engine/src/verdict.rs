@@ -279,6 +279,9 @@ pub(super) fn final_message(status: &SoakRunStatus) -> (String, String) {
         }
         message = format!("{message}; the cleanup failed: {}: {}", failure.reason, failure.message);
     }
+    if !status.unreverted_injections.is_empty() {
+        message = format!("{message}; injections whose faults remain: {}", status.unreverted_injections.join(", "));
+    }
     (reason, soak_api::text::cut(&message, 1_024))
 }
 

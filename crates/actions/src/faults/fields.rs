@@ -249,13 +249,22 @@ fn changes_immutable_data(operations: &[Value], object: &Value) -> bool {
     object["immutable"] == true && operations.iter().any(is_data)
 }
 
-/// Returns whether a Deployment has pods with the template of the fault, and doesn't replace them because it is paused.
-fn is_rollback_paused(fields: &[FieldChange], unreverted: &Value, object: &Value) -> bool {
-    object["kind"] == "Deployment"
-        && object["spec"]["paused"] == true
-        && fields.iter().any(|field| field.path.starts_with("/spec/template/") && !is_unchanged(field))
-        && unreverted["status"]["updatedReplicas"].as_i64() > Some(0)
-        && !is_unobserved(unreverted)
+/// Returns why a workload doesn't replace its pods that have the template of the fault.
+fn find_stopped_rollback(fields: &[FieldChange], unreverted: &Value, object: &Value) -> Option<&'static str> {
+    fields.iter().find(|field| field.path.starts_with("/spec/template/") && !is_unchanged(field))?;
+    let (spec, status) = (&object["spec"], &unreverted["status"]);
+    match object["kind"].as_str()? {
+        "Deployment" if spec["paused"] == true && status["replicas"].as_i64()? > 0 => {
+            Some("the Deployment is paused, so its pods keep the patched template; resume the Deployment")
+        }
+        "StatefulSet" if !is_unobserved(unreverted) => {
+            let partition = spec["updateStrategy"]["rollingUpdate"]["partition"].as_u64().filter(|it| *it > 0)?;
+            let replaced = status["replicas"].as_u64()?.max(spec["replicas"].as_u64()?).saturating_sub(partition);
+            (status["updatedReplicas"].as_u64()? > replaced)
+                .then_some("pods below the partition of the StatefulSet keep the patched template; lower the partition")
+        }
+        _ => None,
+    }
 }
 
 /// Returns the result of a revert after which nothing is left to patch. `unreverted` is the object before the first patch of this
@@ -267,9 +276,8 @@ fn classify_revert(
     object: &Value,
     has_patched: bool,
 ) -> EntryObservation {
-    if unreverted.is_some_and(|unreverted| is_rollback_paused(fields, unreverted, object)) {
-        let message = "the Deployment is paused, so its pods keep the patched template; resume the Deployment".into();
-        return EntryObservation::Irreversible { message };
+    if let Some(cause) = unreverted.and_then(|unreverted| find_stopped_rollback(fields, unreverted, object)) {
+        return EntryObservation::Irreversible { message: cause.into() };
     }
     let was_patched_earlier = has_patched && unreverted.is_none();
     let unreverted = unreverted.unwrap_or(object);
@@ -535,13 +543,24 @@ mod tests {
     }
 
     #[test]
-    fn pods_of_paused_deployment_keep_fault() {
+    fn pods_keep_fault_if_rollback_is_stopped() {
         let fields = [FieldChange::new("/spec/template/spec/hostname".into(), Some(json!("good")), Some(json!("bad")))];
         let entry = JournalEntry { state: EntryState::Injected, ..JournalEntry::default() };
-        for (paused, updated, is_left_behind) in [(true, 1, true), (true, 0, false), (false, 1, false)] {
+        let partition = |at: u32| json!({"replicas": 3, "updateStrategy": {"rollingUpdate": {"partition": at}}});
+        for (kind, spec, updated, is_left_behind) in [
+            ("Deployment", json!({"paused": true}), 3, true),
+            // Another client has edited the template after the pause.
+            ("Deployment", json!({"paused": true}), 0, true),
+            ("Deployment", json!({}), 3, false),
+            ("StatefulSet", partition(0), 3, false),
+            ("StatefulSet", partition(1), 2, false),
+            ("StatefulSet", partition(1), 3, true),
+        ] {
             let [unreverted, object] = ["bad", "good"].map(|hostname| {
-                let spec = json!({"paused": paused, "template": {"spec": {"hostname": hostname}}});
-                json!({"kind": "Deployment", "spec": spec, "status": {"updatedReplicas": updated}})
+                let mut object =
+                    json!({"kind": kind, "spec": spec, "status": {"replicas": 3, "updatedReplicas": updated}});
+                object["spec"]["template"] = json!({"spec": {"hostname": hostname}});
+                object
             });
             let seen = classify_revert(&entry, &fields, Some(&unreverted), &object, true);
             assert_eq!(matches!(seen, EntryObservation::Irreversible { .. }), is_left_behind, "{seen:?}");

@@ -106,6 +106,13 @@ fn check_patch(kind: (&str, &str), spec: &Value, fields: &[FieldChange]) -> Opti
             reason::IRREVERSIBLE,
             "a Job that exceeds its backoffLimit fails permanently; leave that field out of the patch",
         ),
+        ("batch/v1", "Job") if find_change("/spec/completions").is_some() => (
+            reason::IRREVERSIBLE,
+            "a Job that reaches its completions finishes permanently; leave that field out of the patch",
+        ),
+        ("apps/v1", "Deployment") if spec["paused"] == true && find_change("/spec/template").is_some() => {
+            (reason::INVALID, "a paused Deployment doesn't roll out its template; resume it first")
+        }
         ("batch/v1", "Job") if find_change("/spec/ttlSecondsAfterFinished").is_some() => (
             reason::IRREVERSIBLE,
             "Kubernetes deletes a Job after ttlSecondsAfterFinished; leave that field out of the patch",
@@ -225,6 +232,8 @@ mod tests {
             ("batch/v1", "Job", json!({}), patch("/spec/activeDeadlineSeconds"), false),
             ("batch/v1", "Job", json!({}), patch("/spec/ttlSecondsAfterFinished"), false),
             ("batch/v1", "Job", json!({}), patch("/spec/backoffLimit"), false),
+            ("batch/v1", "Job", json!({}), patch("/spec/completions"), false),
+            ("apps/v1", "Deployment", json!({"paused": true}), patch("/spec/template/spec/hostname"), false),
             ("batch/v1", "Job", json!({}), patch("/spec/suspend"), true),
             ("v1", "Pod", json!({"restartPolicy": "Never"}), patch("/spec/containers/name=app/image"), false),
             ("v1", "Pod", json!({"restartPolicy": "Always"}), patch("/spec/containers/name=app/image"), true),

@@ -238,8 +238,9 @@ fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
         }
         Some(_) => {
             let waiting = &object.data["status"]["containerStatuses"][0]["state"]["waiting"];
-            let reason = waiting["message"].as_str().or(waiting["reason"].as_str()).unwrap_or_default();
-            EntryObservation::Retrying { message: format!("{title} is not running yet {reason}").trim_end().to_owned() }
+            let reason = waiting["message"].as_str().or(waiting["reason"].as_str());
+            let cause = reason.map_or_else(String::new, |it| format!(": {it}"));
+            EntryObservation::Retrying { message: format!("{title} is not running yet{cause}") }
         }
     }
 }

@@ -94,4 +94,8 @@ fn stopped_injection_reports_remaining_fault() {
     world.finish_step(key, StepResult::failed(reason::LEFT_BEHIND, "immutable"));
     let section = world.next_decision().status.current_section.unwrap();
     assert!(section.phases[0].steps.iter().any(|step| step.reason == reason::LEFT_BEHIND), "{section:#?}");
+    let name = world.status().tracked_objects[0].name.clone();
+    assert_eq!(world.next_decision().status.tracked_objects, [], "only the injection has the old values");
+    let message = world.run_for(HOUR).message;
+    assert!(message.ends_with(&format!("injections whose faults remain: {name}")), "{message}");
 }
