@@ -208,8 +208,13 @@ fn is_created_by_run(ctx: &StepContext<'_>, job: &Value) -> bool {
 fn unless_suspended(ctx: &StepContext<'_>, job: &Value, observation: StepObservation) -> StepObservation {
     let must_run = ctx.step.background && ctx.has_started && ctx.stop_requested_at.is_none();
     match observation {
-        StepObservation::Running { .. } if must_run && job["spec"]["suspend"] == true => {
-            StepObservation::Finished(StepResult::transient(reason::JOB_FAILED, "another client has suspended the Job"))
+        StepObservation::Running { .. }
+            if must_run && (job["spec"]["suspend"] == true || job["spec"]["parallelism"] == 0) =>
+        {
+            StepObservation::Finished(StepResult::transient(
+                reason::JOB_FAILED,
+                "another client has suspended the Job or set its parallelism to 0",
+            ))
         }
         other => other,
     }
@@ -304,10 +309,15 @@ mod tests {
     async fn background_job_fails_if_it_is_suspended_after_its_start() {
         let step = json!({"background": true, "job": {"spec": {"template": {"spec": {"containers": []}}}}});
         let test = async |ctx: &StepContext<'_>| {
-            for (has_started, suspend, fails) in [(true, true, true), (true, false, false), (false, true, false)] {
-                let job = json!({"spec": {"suspend": suspend}});
+            for (has_started, spec, fails) in [
+                (true, json!({"suspend": true}), true),
+                (true, json!({"parallelism": 0}), true),
+                (true, json!({"suspend": false, "parallelism": 1}), false),
+                (false, json!({"suspend": true}), false),
+            ] {
+                let job = json!({"spec": spec});
                 let observation = unless_suspended(&StepContext { has_started, ..*ctx }, &job, running(""));
-                assert_eq!(matches!(observation, StepObservation::Finished(_)), fails, "{has_started} {suspend}");
+                assert_eq!(matches!(observation, StepObservation::Finished(_)), fails, "{has_started} {spec}");
             }
         };
         with_step(step, |_, _| None, test).await;
