@@ -172,7 +172,7 @@ impl Watches {
                     });
                     tokio::select! {
                         biased;
-                        () = restart.notified() => tracing::debug!(kind = types.kind, "outage ended; restarting watch"),
+                        () = wait_for_restart(&restart, &sink) => tracing::debug!(kind = types.kind, "outage ended; restarting watch"),
                         () = wait_until_behind(&sink) => tracing::debug!(kind = types.kind, "watch fell behind; restarting it"),
                         () = followed => {}
                     }
@@ -257,6 +257,15 @@ impl Watches {
 
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+}
+
+/// Waits for a restart that is requested between two lists. On a slow cluster, each check requests a restart, so a long list would never
+/// finish. A list can't hang, because each of its requests has a deadline.
+async fn wait_for_restart(restart: &Notify, state: &Mutex<WatchState>) {
+    restart.notified().await;
+    while lock(state).is_listing() {
+        restart.notified().await;
     }
 }
 

@@ -186,6 +186,10 @@ impl WatchState {
         }
     }
 
+    pub(super) const fn is_listing(&self) -> bool {
+        self.listing.is_some()
+    }
+
     pub(super) fn is_catching_up(&self) -> bool {
         self.failure.as_ref().is_some_and(|failure| failure.class == Class::Transient || self.listing.is_some())
     }
@@ -672,5 +676,18 @@ mod tests {
         }
         assert_eq!(state.handle_event(Ok(Event::InitDone), &types), [run("one")]);
         assert!(!state.is_catching_up());
+    }
+
+    #[test]
+    fn restart_does_not_interrupt_list() {
+        use futures::FutureExt;
+        let (restart, state) = (Notify::new(), std::sync::Mutex::new(synced(&[])));
+        let mut wait = std::pin::pin!(super::super::wait_for_restart(&restart, &state));
+        assert!(wait.as_mut().now_or_never().is_none());
+        for (event, restarts) in [(Event::Init, false), (Event::InitDone, true)] {
+            state.lock().unwrap().handle_event(Ok(event), &types());
+            restart.notify_waiters();
+            assert_eq!(wait.as_mut().now_or_never().is_some(), restarts);
+        }
     }
 }
