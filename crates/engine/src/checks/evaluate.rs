@@ -198,6 +198,10 @@ impl Evaluation<'_> {
             measurement.compare(range, self.needs_proof),
             self.describe_gaps().or_else(|| self.describe_worst_case(range)),
         ) {
+            // The durations that were not measured could raise the sum to its minimum.
+            (Verdict::Failed, _) if self.check.statistic == Statistic::Sum && measurement.value < range.min => {
+                self.describe_unmeasured().map_or((Outcome::Failed, String::new()), |it| (Outcome::Inconclusive, it))
+            }
             (Verdict::Failed, _) => (Outcome::Failed, String::new()),
             (_, Some(gaps)) => (Outcome::Inconclusive, gaps),
             (Verdict::Inconclusive, None) => (Outcome::Inconclusive, "; the interval contains the threshold".into()),

@@ -693,6 +693,7 @@ fn outage_of_operator_does_not_decide_check_of_duration() {
             (1, json!({"max": "2m"}), Succeeded, "is 61 s"),
             (3, json!({"max": "10s"}), Inconclusive, unknown),
             (1, json!({"max": "10s"}), Inconclusive, unknown),
+            (3, json!({"statistic": "Sum", "min": "3s"}), Inconclusive, unknown),
             (3, json!({"max": "500ms"}), Failed, "(2 samples)"),
             (3, json!({"statistic": "Mean", "min": "10s"}), Failed, "2 samples"),
             (3, json!({"statistic": "Ratio", "metric": OUTPUT, "per": metric, "min": "9"}), Succeeded, "is 10"),
