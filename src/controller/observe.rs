@@ -55,7 +55,7 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
     // The monitors must receive new credentials before the steps are observed.
     let monitors = monitors::observe(ctx, plan, run, &status, (cache, &clusters));
     // A watch can catch up at any time, so this check must precede the observation of the steps.
-    let is_outdated = |key: &&StepKey| cache.step(key).handle.is_some_and(|handle| handle.is_catching_up());
+    let is_outdated = |key: &&StepKey| cache.step(key).handle.is_some_and(|handle| handle.is_outdated());
     let outdated_steps = active_steps.iter().filter(is_outdated).cloned().collect();
     let steps = match plan {
         Ok(plan) if !active_steps.is_empty() => {

@@ -254,7 +254,7 @@ fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, 
                     || step::describe_unreachable_cluster(step, context).is_some()
                     || clusters::may_be_behind(name, finished_at, context)
             });
-            if awaits_cluster || context.observations.outdated_steps.contains(&key) {
+            if awaits_cluster || step::is_outdated(step, context) {
                 return true;
             }
         }
@@ -401,8 +401,7 @@ pub(super) fn may_have_finished(
     section: &StepKey,
     context: &mut Context<'_>,
 ) -> bool {
-    let mut clusters = phase.steps.iter().filter(|step| step.state.is_live()).filter_map(|it| it.cluster.as_deref());
-    if clusters.any(|cluster| clusters::may_be_behind(cluster, deadline, context)) {
+    if phase.steps.iter().any(|step| step.state.is_live() && step::delays_timeout(step, deadline, context)) {
         return true;
     }
     let has_finished = |step: &StepStatus| {

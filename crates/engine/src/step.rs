@@ -28,6 +28,8 @@ const MAX_OUTPUT_BYTES: usize = 4_096;
 const MAX_SECTION_OUTPUT_BYTES: usize = 128 * 1_024;
 /// Time that an attempt has to stop. After it, the step fails.
 const STOP_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
+/// Maximum time by which an outdated watch delays a timeout.
+const LIST_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 /// Time by which the end of a container and a time of the operator must differ to have a certain order. The kubelet reports whole seconds,
 /// and its clock can differ by two seconds.
 const NODE_CLOCK_TOLERANCE: TimeDelta = TimeDelta::seconds(3);
@@ -158,6 +160,14 @@ pub(super) fn describe_unreachable_cluster(step: &StepStatus, context: &Context<
     if step.state == StepState::Waiting {
         return (step.reason == reason::CLUSTER_UNREACHABLE).then(|| step.message.clone());
     }
+    describe_lost_cluster(step, context).or_else(|| {
+        is_outdated(step, context)
+            .then(|| format!("the operator could not read the object{}", describe_last_status(step)))
+    })
+}
+
+/// Returns why the cluster on which a step has started is no longer available.
+fn describe_lost_cluster(step: &StepStatus, context: &Context<'_>) -> Option<String> {
     let name = step.cluster.as_deref()?;
     let cluster = context.observations.clusters.get(name)?;
     if !cluster.reachable {
@@ -165,6 +175,24 @@ pub(super) fn describe_unreachable_cluster(step: &StepStatus, context: &Context<
     }
     let has_changed = !context.observations.refers_to_cluster(name, &step.cluster_id);
     has_changed.then(|| format!("the name {name} now refers to another cluster"))
+}
+
+/// Returns the message of a step as the end of another message.
+fn describe_last_status(step: &StepStatus) -> String {
+    if step.message.is_empty() { String::new() } else { format!("; last status: {}", step.message) }
+}
+
+/// Returns whether the watch of a running step has not caught up.
+pub(super) fn is_outdated(step: &StepStatus, context: &Context<'_>) -> bool {
+    context.observations.outdated_steps.iter().any(|key| key.step == step.name && key.attempt == step.attempt)
+}
+
+/// Returns whether a timeout must wait, because the operator doesn't know yet which state a step had at the `deadline`.
+pub(super) fn delays_timeout(step: &StepStatus, deadline: DateTime<Utc>, context: &mut Context<'_>) -> bool {
+    step.cluster.as_deref().is_some_and(|cluster| clusters::may_be_behind(cluster, deadline, context))
+        || is_outdated(step, context)
+            && describe_lost_cluster(step, context).is_none()
+            && !context.has_reached(context.resumed_at().map_or(deadline, |at| at.max(deadline)) + LIST_TIMEOUT)
 }
 
 /// Updates a live step from its observation.
@@ -354,7 +382,7 @@ fn finish_stopped(input: &StepInput<'_>, step: &mut StepStatus, context: &Contex
     if plan.action.start_behavior() == StartBehavior::StartsWorkload || matches!(plan.action, Action::Sleep(_)) {
         return succeed(step, context.now);
     }
-    let detail = if step.message.is_empty() { String::new() } else { format!("; last status: {}", step.message) };
+    let detail = describe_last_status(step);
     let message = format!("the other steps of the phase finished before this background step{detail}");
     fail(step, reason::UNFINISHED, &message, context.now);
     classify(plan, step);
@@ -385,17 +413,11 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
     let has_node_clock = matches!(plan.action, Action::Pod(_)) && step.running_at.is_some() && !awaits_readiness;
     let tolerance = if has_node_clock { NODE_CLOCK_TOLERANCE } else { TimeDelta::zero() };
     let deadline = from + limit.as_chrono() + tolerance;
-    if !context.has_reached(deadline)
-        || step.cluster.as_deref().is_some_and(|cluster| clusters::may_be_behind(cluster, deadline, context))
-    {
+    if !context.has_reached(deadline) || delays_timeout(step, deadline, context) {
         return;
     }
     let unreachable = describe_unreachable_cluster(step, context);
-    let detail = match &unreachable {
-        Some(problem) => format!("; {problem}"),
-        None if step.message.is_empty() => String::new(),
-        None => format!("; last status: {}", step.message),
-    };
+    let detail = unreachable.as_ref().map_or_else(|| describe_last_status(step), |problem| format!("; {problem}"));
     let message = format!("{problem} after {limit}{detail}");
     // An HTTP server that doesn't respond in time is a failure of the system, not of its environment.
     let is_pending = step.running_at.is_none() && !matches!(plan.action, Action::Http(_));

@@ -210,7 +210,7 @@ pub struct Observations {
     pub spec_changed: bool,
     /// Steps that are running. A missing step counts as [`StepObservation::Unknown`].
     pub steps: BTreeMap<StepKey, StepObservation>,
-    /// Steps whose watch has not caught up after an outage.
+    /// Steps whose watch has not caught up after its start or after a failure.
     pub outdated_steps: Vec<StepKey>,
     /// Result of [`Effect::Validate`](super::Effect::Validate) for this run attempt.
     pub validation: Option<Validation>,

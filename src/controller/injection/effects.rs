@@ -146,7 +146,7 @@ impl InjectionReconciler<'_> {
                     observations.overlapping_injection = self.cache.overlapping_injection(|| {
                         find_overlap(&self.injection, without_specs(&self.ctx.store.state()))
                     });
-                    if matches!(recovery, RecoveryState::Unauthorized { .. }) {
+                    if matches!(recovery, RecoveryState::Unreadable { .. }) {
                         self.cache.record_interruption();
                     }
                     let has_changed = recovery != observations.recovery;
@@ -401,7 +401,7 @@ impl InjectionReconciler<'_> {
         let identity = self.identity();
         let cluster = match self.connect_cluster(&identity, false) {
             Ok(cluster) => cluster,
-            Err(message) if self.cache.lacks_credentials() => return RecoveryState::Unauthorized { message },
+            Err(message) if self.cache.lacks_credentials() => return RecoveryState::Unreadable { message },
             // The fault can be the reason why the cluster doesn't respond.
             Err(message) => return RecoveryState::Unhealthy { message },
         };

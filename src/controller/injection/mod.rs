@@ -355,7 +355,7 @@ impl InjectionReconciler<'_> {
         }
         let by_time = wake_at.map(clock::until);
         let by_health =
-            matches!(observations.recovery, RecoveryState::Unhealthy { .. } | RecoveryState::Unauthorized { .. })
+            matches!(observations.recovery, RecoveryState::Unhealthy { .. } | RecoveryState::Unreadable { .. })
                 .then_some(HEALTH_CHECK_INTERVAL);
         match by_time.into_iter().chain(self.cache.next_retry()).chain(by_health).min() {
             None if finished => Action::AwaitChange,

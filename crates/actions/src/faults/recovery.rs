@@ -123,17 +123,19 @@ pub async fn check_effect(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> 
 /// Returns whether the system has recovered.
 pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> RecoveryState {
     let Some(recovery) = ctx.plan.and_then(|plan| plan.recovery.as_ref()) else { return RecoveryState::Unknown };
+    let is_outdated = watch.lease.as_ref().is_some_and(Lease::is_outdated);
     // During and after an outage, the watch can have an old object. The operator notices an outage of another cluster only later.
-    let may_be_outdated =
-        ctx.cluster.is_remote || ctx.cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME);
+    let may_be_outdated = is_outdated
+        || ctx.cluster.is_remote
+        || ctx.cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME);
     if let Some((resource, _)) = &recovery.object_condition
         && may_be_outdated
         && let Err(failure) = async { resolve(ctx, resource).await?.refresh().await }.await
     {
         ctx.cluster.check_connection();
-        let has_watch = ctx.cluster.is_remote && watch.lease.as_ref().is_none_or(|lease| !lease.is_interrupted());
+        let has_watch = ctx.cluster.is_remote && !is_outdated;
         match failure.class {
-            Class::Forbidden => return RecoveryState::Unauthorized { message: failure.message },
+            Class::Forbidden => return RecoveryState::Unreadable { message: failure.message },
             // A server that throttles new requests still serves its watches.
             Class::Transient if has_watch && !failure.ambiguous => {}
             _ => return RecoveryState::Unhealthy { message: failure.message },
@@ -143,7 +145,7 @@ pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -
     let problem = match check_conditions(ctx, recovery, &mut watch.lease, Absence::Fails).await {
         Ok(None) if clock::now() < started_at + CATCH_UP_TIME => return RecoveryState::Unknown,
         Ok(None) => {
-            return RecoveryState::Unhealthy { message: "the API server has not returned the object yet".into() };
+            return RecoveryState::Unreadable { message: "the API server has not returned the object yet".into() };
         }
         Ok(Some(())) => None,
         Err(message) => Some(message),
@@ -151,8 +153,9 @@ pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -
     if let Some(message) = problem {
         watch.healthy_since = None;
         match watch.lease.as_ref().map(Lease::lookup) {
-            Some(Lookup::Failed { reason, .. }) if reason == reason::PERMISSION_DENIED => {
-                return RecoveryState::Unauthorized { message };
+            // The direct read has succeeded, so a transient failure affects only the watch.
+            Some(Lookup::Failed { reason, transient, .. }) if transient || reason == reason::PERMISSION_DENIED => {
+                return RecoveryState::Unreadable { message };
             }
             Some(Lookup::Failed { .. }) => {}
             _ => watch.unhealthy_at = Some(clock::now()),

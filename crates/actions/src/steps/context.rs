@@ -192,9 +192,9 @@ impl StepHandle {
         self.lease.as_ref().is_none_or(Lease::is_alive)
     }
 
-    /// See [`Lease::is_catching_up`].
-    pub fn is_catching_up(&self) -> bool {
-        self.lease.as_ref().is_some_and(Lease::is_catching_up)
+    /// See [`Lease::is_outdated`].
+    pub fn is_outdated(&self) -> bool {
+        self.lease.as_ref().is_some_and(Lease::is_outdated)
     }
 
     /// Records that the attempt's object exists.

@@ -46,8 +46,8 @@ const EFFECT_CHECK_INTERVAL: TimeDelta = TimeDelta::milliseconds(500);
 const REVERT_FAILURE_TIME: TimeDelta = TimeDelta::minutes(1);
 /// Time that the operator tries to revert a fault on a cluster after its credentials changed to another cluster.
 const REPLACED_CLUSTER_TIMEOUT: TimeDelta = TimeDelta::minutes(15);
-/// Time after `recovery.timeout` for which the operator waits for valid credentials.
-const CREDENTIALS_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
+/// Time after `recovery.timeout` for which the operator tries to read the object.
+const UNREADABLE_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
 /// Interval in which a pending injection checks whether its step has become active.
 const STEP_CHECK_INTERVAL: TimeDelta = TimeDelta::milliseconds(500);
 
@@ -613,11 +613,11 @@ impl InjectionMachine<'_> {
             RecoveryState::Healthy { at, unhealthy_at } if unhealthy_at.is_none_or(|at| at < deadline) => {
                 return self.finish_reverted(Some(*at));
             }
-            RecoveryState::Unauthorized { message } if self.now >= deadline + CREDENTIALS_TIMEOUT => {
+            RecoveryState::Unreadable { message } if self.now >= deadline + UNREADABLE_TIMEOUT => {
                 let message = format!("The fault has ended, but the operator could not check the recovery: {message}");
                 return self.finish(InjectionPhase::Failed, reason::CLUSTER_UNREACHABLE, &message);
             }
-            RecoveryState::Unhealthy { message } | RecoveryState::Unauthorized { message } => message.clone(),
+            RecoveryState::Unhealthy { message } | RecoveryState::Unreadable { message } => message.clone(),
             // The latest message remains until the next check.
             _ if self.status.reason == reason::RECOVERING => self.status.message.clone(),
             _ => String::new(),

@@ -521,6 +521,28 @@ fn background_step_is_not_stopped_until_its_cluster_returns() {
     }
 }
 
+#[test]
+fn timeout_waits_for_slow_list() {
+    let wait = json!({"objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}, "successCondition": "true"});
+    for (catches_up, expected) in [(true, "1 of 1 cycles succeeded"), (false, "ClusterUnreachable: work: ")] {
+        let steps = json!([{"name": "ready", "timeout": "10s", "wait": wait}]);
+        let mut world = World::new(json!({"phases": [{"name": "work", "steps": steps}]}));
+        while world.status().current_section.is_none() {
+            world.reconcile_until_crash(1);
+        }
+        let step = world.live_step();
+        world.step_observations.insert(step.clone(), StepObservation::Running { since: None, message: String::new() });
+        world.outdated_steps.push(step.clone());
+        world.advance_seconds(60);
+        assert_eq!(world.step("ready").state, StepState::Active);
+        if catches_up {
+            world.finish_step(step, StepResult::succeeded());
+        }
+        let message = world.run_for(HOUR).message;
+        assert!(message.contains(expected), "{message}");
+    }
+}
+
 fn behavior() -> impl Strategy<Value = Behavior> {
     prop_oneof![
         5 => Just(SUCCEEDS),

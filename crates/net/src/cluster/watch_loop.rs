@@ -15,9 +15,10 @@ use kube::{
     },
 };
 use serde::de::DeserializeOwned;
+use tokio::time::{Instant, timeout_at};
 
 use super::{
-    confirm::Confirmation,
+    confirm::{CONFIRMATION, Confirmation},
     error::{ApiFailure, Class, classify, classify_status},
 };
 use crate::pages::PAGE_SIZE;
@@ -45,7 +46,7 @@ pub(super) struct WatchSelector {
     pub(super) streamed: bool,
     /// Number of objects in a page of a list. Defaults to [`PAGE_SIZE`]. Pages become smaller if they are too large to be read.
     pub(super) page_size: Option<u32>,
-    /// Whether a new list follows an outage, so that the receiver learns when the outage has ended.
+    /// Whether a new list follows each failure, so that the receiver learns when the failure has ended.
     pub(super) lists_after_outage: bool,
 }
 
@@ -80,9 +81,13 @@ pub(super) async fn watch_objects<K>(
     let mut failures = FailureStreak::default();
     loop {
         let mut confirmation = Confirmation::default();
-        let until = tokio::time::sleep(RELIST_INTERVAL + jitter());
-        let mut stream = std::pin::pin!(watcher(api.clone(), config.clone()).take_until(until));
-        while let Some(event) = stream.next().await {
+        let regular_list_at = Instant::now() + RELIST_INTERVAL + jitter();
+        let mut list_at = regular_list_at;
+        let mut stream = std::pin::pin!(watcher(api.clone(), config.clone()));
+        while let Ok(Some(event)) = timeout_at(list_at, stream.next()).await {
+            if matches!(event, Ok(Event::Init)) {
+                list_at = regular_list_at;
+            }
             if let (Err(error), Some(size @ 2..)) = (&event, config.page_size)
                 && limits::is_too_large(error)
             {
@@ -105,6 +110,10 @@ pub(super) async fn watch_objects<K>(
                 // A watch can resume without an event, so only a new list shows that the failure has ended.
                 if needs_list {
                     break;
+                }
+                // An immediate list would succeed if only `watch` is denied, so that the denial would never be confirmed.
+                if lists_after_outage {
+                    list_at = Instant::now() + CONFIRMATION;
                 }
             }
         }
@@ -145,6 +154,8 @@ fn jitter() -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     /// Returns the backoff after the last of `count` failures.
@@ -176,14 +187,20 @@ mod tests {
     /// The watch can resume without an event, so its receiver would never learn that it has caught up.
     #[tokio::test(start_paused = true)]
     async fn watch_lists_again_after_single_failure() {
+        for code in [503, 403, 404] {
+            assert_eq!(count_lists_with_single_failure(code).await, 2, "{code}");
+        }
+    }
+
+    async fn count_lists_with_single_failure(code: u16) -> usize {
         let mut has_failed = false;
         let serve = move |request: http::Request<kube::client::Body>| {
             let is_watch = request.uri().to_string().contains("watch=true");
             let fails = is_watch && !std::mem::replace(&mut has_failed, true);
             async move {
                 let (code, body) = match (is_watch, fails) {
-                    (false, _) => (200, r#"{"metadata": {"resourceVersion": "1"}, "items": []}"#),
-                    (true, true) => (503, r#"{"kind": "Status", "status": "Failure", "code": 503}"#),
+                    (false, _) => (200, json!({"metadata": {"resourceVersion": "1"}, "items": []})),
+                    (true, true) => (code, json!({"kind": "Status", "status": "Failure", "code": code})),
                     (true, false) => std::future::pending().await,
                 };
                 http::Response::builder().status(code).body(kube::client::Body::from(format!("{body}\n").into_bytes()))
@@ -193,16 +210,16 @@ mod tests {
         let (selection, mut lists) = (WatchSelector { lists_after_outage: true, ..WatchSelector::default() }, 0);
         let watch = watch_objects(api, selection, |event| lists += usize::from(matches!(event, Ok(Event::InitDone))));
         assert!(tokio::time::timeout(MAX_BACKOFF, watch).await.is_err());
-        assert_eq!(lists, 2);
+        lists
     }
 
     #[tokio::test(start_paused = true)]
     async fn watch_lists_again_after_confirmed_denial() {
-        let allowed_at = tokio::time::Instant::now() + MAX_BACKOFF;
+        let allowed_at = Instant::now() + MAX_BACKOFF;
         let serve = move |request: http::Request<kube::client::Body>| async move {
             let (code, body) = if !request.uri().to_string().contains("watch=true") {
                 (200, r#"{"metadata": {"resourceVersion": "1"}, "items": []}"#)
-            } else if tokio::time::Instant::now() < allowed_at {
+            } else if Instant::now() < allowed_at {
                 (403, r#"{"kind": "Status", "status": "Failure", "code": 403}"#)
             } else {
                 std::future::pending().await

@@ -275,14 +275,9 @@ impl Lease {
         lock(&self.state).lookup(&self.name)
     }
 
-    /// Returns whether the watch has failed and has not caught up yet. For some seconds, it still returns the last known state.
-    pub fn is_interrupted(&self) -> bool {
-        lock(&self.state).failure.is_some()
-    }
-
-    /// Returns whether the watch must complete a list to catch up after an outage. The end of that list wakes the run.
-    pub fn is_catching_up(&self) -> bool {
-        lock(&self.state).is_catching_up()
+    /// Returns whether the watch has not caught up after its start or after a failure. The watch wakes the run when it has caught up.
+    pub fn is_outdated(&self) -> bool {
+        lock(&self.state).is_outdated()
     }
 
     /// Returns the memory that the leased object takes after [`lookup`](Self::lookup), in bytes.
@@ -356,9 +351,9 @@ impl Listing {
         lock(&self.lease.state).objects()
     }
 
-    /// See [`Lease::is_interrupted`].
+    /// Returns whether the watch has failed and has not caught up yet. For some seconds, it still returns the last known state.
     pub fn is_interrupted(&self) -> bool {
-        self.lease.is_interrupted()
+        lock(&self.lease.state).failure.is_some()
     }
 
     /// Returns the memory of the objects, in bytes.

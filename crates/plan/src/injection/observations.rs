@@ -149,8 +149,8 @@ pub enum RecoveryState {
     Unhealthy {
         message: String,
     },
-    /// The operator lacks the credentials or the permission to read the object, which says nothing about the system.
-    Unauthorized {
+    /// The operator lacks credentials or a permission, or its watch has not caught up. This says nothing about the system.
+    Unreadable {
         message: String,
     },
 }

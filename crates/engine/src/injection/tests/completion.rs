@@ -404,7 +404,7 @@ fn rejected_credentials_do_not_count_against_recovery() {
     let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
     world.healthy = false;
     world.settle_after(TimeDelta::seconds(10));
-    let recovery = soak_plan::injection::RecoveryState::Unauthorized { message: "expired".into() };
+    let recovery = soak_plan::injection::RecoveryState::Unreadable { message: "expired".into() };
     let observations = InjectionObservations { recovery, ..InjectionObservations::default() };
     for (minutes, expected) in [(2, reason::RECOVERING), (4, reason::CLUSTER_UNREACHABLE)] {
         world.now += TimeDelta::minutes(minutes);

@@ -190,8 +190,8 @@ impl WatchState {
         self.listing.is_some()
     }
 
-    pub(super) fn is_catching_up(&self) -> bool {
-        self.failure.as_ref().is_some_and(|failure| failure.class == Class::Transient || self.listing.is_some())
+    pub(super) const fn is_outdated(&self) -> bool {
+        self.failure.is_some() || !self.synced
     }
 
     /// Returns whether a list has started. The known objects can then be older than a response of the API server.
@@ -240,11 +240,12 @@ impl WatchState {
         types: &TypeMeta,
     ) -> Vec<RunRef> {
         let is_incomplete_list = matches!(event, Ok(Event::Init | Event::InitApply(_)));
+        let was_outdated = self.is_outdated();
         let runs = self.apply_event(event, types);
         if !is_incomplete_list {
             self.changes.send_modify(|changes| *changes += 1);
         }
-        runs
+        if was_outdated && !self.is_outdated() { self.waiting_runs_for(|_| true) } else { runs }
     }
 
     fn apply_event(&mut self, event: Result<Event<DynamicObject>, ApiFailure>, types: &TypeMeta) -> Vec<RunRef> {
@@ -283,14 +284,13 @@ impl WatchState {
                 self.check_size()
             }
             Event::InitDone => {
-                let had_failed = self.failure.take().is_some();
-                let first = !std::mem::replace(&mut self.synced, true) || had_failed;
+                (self.failure, self.synced) = (None, true);
                 let new = self.listing.take().unwrap_or_default();
                 self.replaced_bytes = 0;
                 let old = std::mem::replace(&mut self.objects, new);
                 let replaced = self.assumed.finish_list(&self.objects);
                 self.waiting_runs_for(|name| {
-                    first || replaced.contains(name) || version_of(&old, name) != version_of(&self.objects, name)
+                    replaced.contains(name) || version_of(&old, name) != version_of(&self.objects, name)
                 })
             }
             Event::Apply(object) => {
@@ -672,10 +672,10 @@ mod tests {
         state.record_outage();
         for event in [Event::Init, Event::InitApply(object("a", "1"))] {
             state.handle_event(Ok(event), &types);
-            assert!(state.is_catching_up() && state.objects().is_ok());
+            assert!(state.is_outdated() && state.objects().is_ok());
         }
         assert_eq!(state.handle_event(Ok(Event::InitDone), &types), [run("one")]);
-        assert!(!state.is_catching_up());
+        assert!(!state.is_outdated());
     }
 
     #[test]
@@ -689,5 +689,14 @@ mod tests {
             restart.notify_waiters();
             assert_eq!(wait.as_mut().now_or_never().is_some(), restarts);
         }
+    }
+
+    #[test]
+    fn denied_watch_is_outdated_until_next_event() {
+        let mut state = synced(&[object("a", "1")]);
+        state.handle_event(Err(ApiFailure::definite(Class::Forbidden, "denied")), &types());
+        assert!(state.is_outdated());
+        assert_eq!(state.handle_event(Ok(Event::Apply(object("b", "2"))), &types()), [run("one")]);
+        assert!(!state.is_outdated());
     }
 }
