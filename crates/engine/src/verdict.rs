@@ -259,10 +259,11 @@ pub fn final_status(status: &SoakRunStatus) -> FinalStatus {
 /// Returns the final phase of a run whose termination is set.
 pub(super) fn final_phase(status: &SoakRunStatus) -> RunPhase {
     let termination = status.termination.as_ref().map_or("", |termination| termination.reason.as_str());
+    let is_restored = status.cleanup_failure.is_none() && status.unreverted_injections.is_empty();
     match termination {
         reason::ABORTED | reason::DELETED => RunPhase::Aborted,
-        reason::CRITERIA_MET | reason::DRY_RUN_SUCCEEDED if status.cleanup_failure.is_none() => RunPhase::Succeeded,
-        reason::INCONCLUSIVE | reason::NO_BASELINE if status.cleanup_failure.is_none() => RunPhase::Inconclusive,
+        reason::CRITERIA_MET | reason::DRY_RUN_SUCCEEDED if is_restored => RunPhase::Succeeded,
+        reason::INCONCLUSIVE | reason::NO_BASELINE if is_restored => RunPhase::Inconclusive,
         _ => RunPhase::Failed,
     }
 }
@@ -273,10 +274,11 @@ pub(super) fn final_message(status: &SoakRunStatus) -> (String, String) {
         || (reason::INFRASTRUCTURE_ERROR.to_owned(), String::new()),
         |termination| (termination.reason.clone(), termination.message.clone()),
     );
+    let has_not_failed = [reason::CRITERIA_MET, reason::INCONCLUSIVE, reason::NO_BASELINE].contains(&reason.as_str());
+    if has_not_failed && final_phase(status) == RunPhase::Failed {
+        reason = if status.cleanup_failure.is_some() { reason::CLEANUP_FAILED } else { reason::LEFT_BEHIND }.into();
+    }
     if let Some(failure) = &status.cleanup_failure {
-        if [reason::CRITERIA_MET, reason::INCONCLUSIVE, reason::NO_BASELINE].contains(&reason.as_str()) {
-            reason::CLEANUP_FAILED.clone_into(&mut reason);
-        }
         message = format!("{message}; the cleanup failed: {}: {}", failure.reason, failure.message);
     }
     if !status.unreverted_injections.is_empty() {

@@ -38,6 +38,7 @@ const INFRASTRUCTURE: &[&str] = &[
     reason::ABORTED,
     reason::DELETED,
     reason::TARGET_MODIFIED,
+    reason::LEFT_BEHIND,
 ];
 
 /// Reasons why a pod can't start.

@@ -99,3 +99,17 @@ fn stopped_injection_reports_remaining_fault() {
     let message = world.run_for(HOUR).message;
     assert!(message.ends_with(&format!("injections whose faults remain: {name}")), "{message}");
 }
+
+#[test]
+fn run_whose_fault_remains_fails_although_criteria_are_met() {
+    let template = json!({"target": {"selector": {"matchLabels": {"app": "a"}}}, "podKill": {}});
+    let step = json!({"name": "fault", "continueOnFailure": true, "inject": {"template": template}});
+    let mut world = World::new(json!({"phases": [{"name": "work", "steps": [step]}]}));
+    while world.status().current_section.is_none() {
+        world.reconcile_until_crash(1);
+    }
+    world.finish_step(world.live_step(), StepResult::failed(reason::LEFT_BEHIND, "immutable"));
+    let status = world.run_for(HOUR);
+    assert_eq!(status.cycles.succeeded, 1);
+    assert_eq!((status.phase.as_str(), status.reason.as_str()), ("Failed", reason::LEFT_BEHIND));
+}
