@@ -45,7 +45,7 @@ pub fn observe(
         if monitors.is_running() {
             return monitors.update_clusters(&plan.monitors, find_cluster);
         }
-        let context = monitor_context(ctx, plan, run, status.attempt, started_at);
+        let context = monitor_context(ctx, plan, run, status, started_at);
         let mut memory = CacheMemory::for_namespace(&context.namespace);
         match memory.resize(plan.monitor_memory) {
             Ok(()) => *monitors = Monitors::start(&plan.monitors, &context, find_cluster).with_memory(memory),
@@ -76,7 +76,7 @@ fn monitor_context(
     ctx: &ControllerContext,
     plan: &Plan,
     run: &SoakRun,
-    attempt: u32,
+    status: &SoakRunStatus,
     started_at: DateTime<Utc>,
 ) -> MonitorContext {
     let identity = run_identity(run);
@@ -85,7 +85,8 @@ fn monitor_context(
         namespace: identity.namespace.clone(),
         account: identity.account(),
         started_at,
-        scope: monitor::scope(plan, run, attempt),
+        observed_until: monitor::observed_until(status),
+        scope: monitor::scope(plan, run, status.attempt),
         networks: ctx.step_settings.networks.clone(),
         wake: Arc::new(move || wakeups.add(object.clone())),
     }

@@ -44,12 +44,20 @@ pub(super) struct Fetcher {
     listing: Option<Listing>,
     /// Time at which the watches will have caught up after an outage.
     caught_up_at: Option<DateTime<Utc>>,
+    recent: pods::RecentPeriod,
 }
 
 impl Fetcher {
     pub(super) fn new(plan: &MonitorPlan, ctx: &MonitorContext, cluster: watch::Receiver<MonitorCluster>) -> Self {
         let is_usage = matches!(plan.source, Source::PodUsage(_));
+        let observed_until = ctx.observed_until.get(&plan.name).map_or(ctx.started_at, |at| *at);
         Self {
+            recent: pods::RecentPeriod::new(
+                ctx.started_at,
+                observed_until,
+                plan.sample_interval().as_chrono(),
+                clock::now(),
+            ),
             is_usage,
             ctx: ctx.clone(),
             cluster,
@@ -95,12 +103,13 @@ impl Fetcher {
                 Ok(objects.map(|(cluster_name, objects)| with_cluster(&cluster_name, subjects(&objects))))
             }
             Source::PodHealth(PodHealthMonitor { namespace, selector, policy: _ }) => {
-                let objects = self.list_objects("v1", "Pod", namespace.as_deref()).await?;
+                let objects = self.list_objects("v1", "Pod", namespace.as_deref()).await;
+                let objects = objects.inspect_err(|_| self.recent.record_failure())?;
                 let selector = selector::parse(&selector)?;
-                let (now, since) = (clock::now(), self.ctx.started_at);
                 Ok(objects.map(|(cluster_name, objects)| {
+                    let since = self.recent.advance(clock::now());
                     let selected = objects.iter().filter(|object| selector.matches(object.labels()));
-                    with_cluster(&cluster_name, selected.map(|pod| pods::subject(pod, since, now)).collect())
+                    with_cluster(&cluster_name, selected.map(|pod| pods::subject(pod, since)).collect())
                 }))
             }
             Source::PodUsage(it) => self.fetch_usage(&it).await,

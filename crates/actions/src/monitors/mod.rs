@@ -59,6 +59,8 @@ pub struct MonitorContext {
     pub account: Account,
     /// Time at which the run attempt started.
     pub started_at: DateTime<Utc>,
+    /// Time until which each monitor was evaluated before the operator restarted.
+    pub observed_until: BTreeMap<String, DateTime<Utc>>,
     /// Variables `run` and `params`.
     pub scope: Scope,
     /// Networks that requests can reach.
@@ -300,6 +302,7 @@ mod tests {
             namespace: "n".into(),
             account: Account { namespace: "n".into(), name: "soak".into() },
             started_at: clock::now(),
+            observed_until: BTreeMap::new(),
             scope: Scope::new(),
             networks: Networks::allow_all(),
             wake: Arc::new(|| {}),

@@ -4,12 +4,50 @@ use chrono::{DateTime, TimeDelta, Utc};
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
-use soak_plan::monitor::Subject;
+use soak_plan::{monitor::Subject, observations::CATCH_UP_TIME};
 
 /// Time for which a restart is reported, so that a monitor with an interval of 30 s does not miss it.
 const RECENT_PERIOD: TimeDelta = TimeDelta::seconds(60);
 /// Running time of a container after which the kubelet resets its backoff.
 const BACKOFF_RESET: TimeDelta = TimeDelta::minutes(10);
+
+/// Period whose restarts a monitor reports. The period includes a preceding gap between evaluations.
+pub(super) struct RecentPeriod {
+    start: DateTime<Utc>,
+    /// Times of the first and the latest evaluation since the last gap.
+    evaluated: Option<(DateTime<Utc>, DateTime<Utc>)>,
+    interval: TimeDelta,
+}
+
+impl RecentPeriod {
+    /// Creates the period of a monitor that has reported all restarts until `observed_until`.
+    pub(super) fn new(
+        started_at: DateTime<Utc>,
+        observed_until: DateTime<Utc>,
+        interval: TimeDelta,
+        now: DateTime<Utc>,
+    ) -> Self {
+        // Kubernetes truncates times to whole seconds.
+        let start = observed_until.min(now - RECENT_PERIOD).max(started_at - TimeDelta::seconds(1));
+        Self { start, evaluated: None, interval }
+    }
+
+    pub(super) const fn record_failure(&mut self) {
+        self.evaluated = None;
+    }
+
+    /// Records an evaluation, and returns the start of its period.
+    pub(super) fn advance(&mut self, now: DateTime<Utc>) -> DateTime<Utc> {
+        let continued = self.evaluated.filter(|(_, latest)| now <= *latest + self.interval + CATCH_UP_TIME);
+        let first = continued.map_or(now, |(first, _)| first);
+        self.evaluated = Some((first, now));
+        // The run needs some time to store an alert about the gap.
+        if now >= first + CATCH_UP_TIME {
+            self.start = self.start.max(now - RECENT_PERIOD);
+        }
+        self.start
+    }
+}
 
 /// Returns the states of all containers.
 fn containers(pod: &DynamicObject) -> Vec<&Value> {
@@ -48,16 +86,13 @@ fn parse_time(time: &Value) -> Option<DateTime<Utc>> {
 }
 
 /// Returns the variables for a pod: `name`, `phase`, `ready`, `ended`, `restarts`, `restarted`, `oomKilled`, `crashLoop` and `reason`.
-/// `restarted` and `oomKilled` cover containers that restarted or terminated within the last minute and after the start of the run. The sample is the
-/// number of restarts.
-pub(super) fn subject(pod: &DynamicObject, since: DateTime<Utc>, now: DateTime<Utc>) -> Subject {
+/// `restarted` and `oomKilled` cover containers that restarted or terminated after `since`. The sample is the number of restarts.
+pub(super) fn subject(pod: &DynamicObject, since: DateTime<Utc>) -> Subject {
     let status = &pod.data["status"];
     let containers = containers(pod);
     let name = pod.metadata.name.clone().unwrap_or_default();
     let restarts = restarts(pod);
-    // Kubernetes truncates times to whole seconds.
-    let is_recent =
-        |at: &Value| parse_time(at).is_some_and(|at| at > since - TimeDelta::seconds(1) && at > now - RECENT_PERIOD);
+    let is_recent = |at: &Value| parse_time(at).is_some_and(|at| at > since);
     let recent = |terminated: &Value| is_recent(&terminated["finishedAt"]);
     let oom = |terminated: &Value| terminated["reason"] == "OOMKilled";
     let last = |it: &Value| it["lastState"]["terminated"].clone();
@@ -108,7 +143,7 @@ mod tests {
         }))
         .unwrap();
         let at = |text: &str| DateTime::parse_from_rfc3339(text).unwrap().to_utc();
-        subject(&pod, at("2026-01-01T10:00:00Z"), at("2026-01-01T10:05:00Z")).value
+        subject(&pod, at("2026-01-01T10:04:00Z")).value
     }
 
     #[test]
@@ -145,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn restart_is_reported_for_one_minute_unless_it_precedes_run() {
+    fn only_recent_restart_is_reported() {
         let terminated = |at: &str, reason: &str| json!({"restartCount": 2, "state": {"running": {}}, "lastState": {"terminated": {"finishedAt": at, "reason": reason}}});
         let now = pod_health(&terminated("2026-01-01T10:04:30Z", "OOMKilled"));
         assert_eq!(
@@ -159,5 +194,18 @@ mod tests {
             (&looping["crashLoop"], &looping["ready"], &looping["restarts"]),
             (&json!(true), &json!(false), &json!(5))
         );
+    }
+
+    #[test]
+    fn recent_period_is_last_minute_of_run_and_includes_gap() {
+        let at = |seconds| DateTime::UNIX_EPOCH + TimeDelta::seconds(seconds);
+        let new = |observed_until, now| RecentPeriod::new(at(0), at(observed_until), TimeDelta::seconds(60), at(now));
+        let mut period = new(0, 0);
+        for (now, start) in [(0, -1), (50, -1), (100, 40), (300, 40), (305, 40), (315, 255)] {
+            assert_eq!(period.advance(at(now)), at(start), "{now}");
+        }
+        period.record_failure();
+        assert_eq!(period.advance(at(380)), at(255));
+        assert_eq!(new(100, 300).advance(at(300)), at(100), "the operator has restarted");
     }
 }

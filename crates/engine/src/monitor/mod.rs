@@ -92,6 +92,17 @@ fn samples_until(
     (series, pods)
 }
 
+/// Returns the time until which the status has the evaluations of each monitor.
+pub fn observed_until(status: &SoakRunStatus) -> BTreeMap<String, DateTime<Utc>> {
+    let until = |monitor: &MonitorStatus| {
+        // The samples can end one interval before an alert was resolved.
+        let alerts = status.alerts.iter().flat_map(|it| &it.items).filter(|alert| alert.monitor == monitor.name);
+        let latest = alerts.filter_map(|alert| alert.resolved_at).chain(monitor.series_end).max()?;
+        Some((monitor.name.clone(), latest))
+    };
+    status.monitors().iter().filter_map(until).collect()
+}
+
 /// Returns the name of the cluster that a monitor observes. `None` stands for the operator's cluster.
 pub fn resolve_cluster(monitor: &MonitorPlan, roles: &BTreeMap<String, String>) -> Option<String> {
     monitor.cluster.as_deref().map(|name| clusters::resolve_role(name, roles))
