@@ -235,26 +235,28 @@ impl Inputs {
     /// Replaces all references at once, because a recorded value can itself contain the text of a reference. The quotes of its replacement
     /// would end the string, so that the rest of the value becomes an expression.
     fn substitute_expression(&self, text: &str) -> Result<String, String> {
-        let mut is_complete = true;
+        let (mut is_complete, mut tested) = (true, Vec::new());
         let replaced = TOKEN.replace_all(text, |found: &Captures<'_>| {
             let token = &found[0];
             if token.starts_with(['"', '\'']) {
                 return token.to_owned();
             }
-            let value = if token == "cycle.number" {
-                Some(&self.cycle)
-            } else {
-                let name = |mut groups: Range<usize>| {
-                    groups.find_map(|group| found.get(group)).map(|name| name.as_str().to_owned())
-                };
-                name(2..6).zip(name(6..10)).and_then(|names| self.outputs.get(&names))
+            if token == "cycle.number" {
+                return self.cycle.clone();
+            }
+            let name = |mut groups: Range<usize>| {
+                groups.find_map(|group| found.get(group)).map(|name| name.as_str().to_owned())
             };
+            let names = name(2..6).zip(name(6..10));
+            let value = names.as_ref().and_then(|names| self.outputs.get(names));
             if found.name("has").is_some() {
+                tested.push(names);
                 // The closing parenthesis is not part of the token.
                 return format!("({}", value.is_some());
             }
-            is_complete &= value.is_some();
-            value.cloned().unwrap_or_default()
+            is_complete &= value.is_some() || tested.contains(&names);
+            // `has` keeps the expression from reading a missing output, but the type check must accept its replacement.
+            value.cloned().unwrap_or_else(|| "dyn(null)".into())
         });
         if is_complete {
             return Ok(replaced.into_owned());
@@ -334,6 +336,13 @@ mod tests {
         let inputs = Inputs::from_record(&record(), "work/checks/rpo");
         let replaced = inputs.substitute_expression("has(steps.notes.outputs.text) && !has(steps.notes.outputs.rows)");
         assert_eq!(replaced.unwrap(), "(true) && !(false)");
+    }
+
+    #[test]
+    fn step_that_tests_for_missing_output_is_reproduced() {
+        let conditions = json!([{"expression": "!has(steps.notes.outputs.rows) || steps.notes.outputs.rows > 1"}]);
+        let manifest = reproduce(json!({"name": "rpo", "assert": {"conditions": conditions}})).unwrap();
+        Plan::parse(&serde_json::from_value(manifest["spec"].clone()).unwrap()).unwrap();
     }
 
     #[test]
