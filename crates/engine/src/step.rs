@@ -483,7 +483,7 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
     // The workload has run, so only `retry` repeats it.
     if step.has_started {
         step.reason = reason::DELETED.into();
-        step.message = "deleted while the operator was not running, so its result is unknown".into();
+        step.message = "deleted while the operator could not watch it, so its result is unknown".into();
         step.transient = Some(false);
         return retry_or_fail(input, step, context);
     }

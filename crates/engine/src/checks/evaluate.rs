@@ -89,7 +89,7 @@ impl Evaluation<'_> {
     fn compare(&self, range: Range) -> CheckResult {
         let CheckPlan { name, metric, statistic, min_samples, .. } = self.check;
         let CheckSamples { values, problems, .. } = &self.samples;
-        let values = self.find_sufficient_bounds(range).unwrap_or(values);
+        let (values, verb) = self.find_sufficient_bounds(range).map_or((values, "is"), |bounds| (bounds, "is at most"));
         let counts_evaluations = self.monitor.is_some() && *statistic == Statistic::FailureRate;
         let mut count = if counts_evaluations { problems.count() } else { values.count() };
         let measured = self.measure(values, range).filter(|_| count >= *min_samples);
@@ -99,7 +99,7 @@ impl Evaluation<'_> {
                 let (outcome, note) = self.decide(measurement, range);
                 count = samples.unwrap_or(count);
                 let (value, required) = (self.describe_value(measurement, count), self.describe_range(range));
-                (outcome, format!("{}{subject} is {value}; must be {required}{note}", self.title()))
+                (outcome, format!("{}{subject} {verb} {value}; must be {required}{note}", self.title()))
             }
             None => (
                 Outcome::Inconclusive,

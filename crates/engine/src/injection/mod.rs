@@ -344,7 +344,7 @@ impl InjectionMachine<'_> {
                     format!(
                         "Failed to inject the fault into {} within one minute: {}",
                         entry.target.title(),
-                        entry.message
+                        if entry.message.is_empty() { "the request has not finished" } else { &entry.message }
                     )
                 });
             return self.start_reverting(reason::INJECTION_TIMEOUT, Some(&message));

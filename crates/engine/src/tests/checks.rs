@@ -690,7 +690,7 @@ fn outage_of_operator_does_not_decide_check_of_duration() {
         // The first cycle takes 61 seconds, and the others take 1 second.
         for (cycles, fields, phase, part) in [
             (3, json!({"max": "2m"}), Succeeded, "(2 samples)"),
-            (1, json!({"max": "2m"}), Succeeded, "is 61 s"),
+            (1, json!({"max": "2m"}), Succeeded, "is at most 61 s"),
             (3, json!({"max": "10s"}), Inconclusive, unknown),
             (1, json!({"max": "10s"}), Inconclusive, unknown),
             (3, json!({"statistic": "Sum", "min": "3s"}), Inconclusive, unknown),

@@ -139,6 +139,12 @@ pub(super) fn format_cycles(run: &RunRecords) -> String {
         .collect();
     let missing = usize::try_from(run.completed_cycles()).unwrap_or(usize::MAX).saturating_sub(run.cycles.len());
     let mut text = format_table(&["CYCLE", "OUTCOME", "STARTED", "DURATION", "LONGEST PHASE", "REASON"], &rows);
+    let outages = run.cycles.iter().filter(|cycle| cycle.phases.iter().any(|phase| phase.had_outage));
+    let outages = outages.map(|cycle| cycle.cycle.to_string()).collect::<Vec<_>>().join(", ");
+    if !outages.is_empty() {
+        text =
+            format!("{text}\nStatistics ignore the durations of cycles with an outage of the operator: {outages}.\n");
+    }
     if missing > 0 {
         text = format!("{text}\nThe records of {missing} more cycles no longer exist.\n");
     }

@@ -285,7 +285,9 @@ fn is_connection_error(error: &kube::Error) -> bool {
 }
 
 fn describe_transport_error(error: &kube::Error) -> String {
-    format!("failed to get a response from the API server: {}", root_cause(error))
+    const PREFIX: &str = "failed to get a response from the API server: ";
+    // The cause can be the failure of the request that confirms the identity of the cluster.
+    format!("{PREFIX}{}", root_cause(error).to_string().trim_start_matches(PREFIX))
 }
 
 fn root_cause(error: &kube::Error) -> &(dyn std::error::Error + 'static) {

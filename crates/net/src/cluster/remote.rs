@@ -90,7 +90,10 @@ impl Connection {
                 Ok(uid.map_or_else(|| self.endpoint.clone(), |uid| format!("uid:{uid},{}", self.endpoint)))
             }
             Err(failure) if failure.class == Class::Forbidden => Ok(self.endpoint.clone()),
-            Err(failure) => Err(failure),
+            Err(failure) if failure.class.is_transient() => Err(failure),
+            Err(failure) => {
+                Err(ApiFailure { message: format!("failed to read the namespace kube-system: {failure}"), ..failure })
+            }
         }
     }
 }
