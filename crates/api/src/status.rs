@@ -377,7 +377,7 @@ pub struct SoakRunStatus {
     /// Failure of the cleanup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup_failure: Option<Failure>,
-    /// Names of the injections that the run keeps because their faults remain.
+    /// Names of the injections whose faults remain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreverted_injections: Vec<String>,
     /// Whether the cleanup has finished, or the run has none.

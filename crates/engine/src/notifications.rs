@@ -7,12 +7,13 @@ use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
 
-use super::{Context, monitor, verdict};
+use super::{Context, monitor, objects, verdict};
 use soak_api::{
     monitor::Severity,
     names::{event, reason},
     status::{
         Notification, NotificationKind, NotificationState, Outcome, RecordRef, RunPhase, SectionKind, SoakRunStatus,
+        TrackedObject,
     },
     text,
 };
@@ -208,12 +209,15 @@ fn abandoned_injections(
 ) -> BTreeMap<String, String> {
     let observations = context.observations;
     let removed = before.tracked_objects.iter().filter(|object| {
-        object.kind == "FailureInjection"
-            && !status.unreverted_injections.contains(&object.name)
+        let is_same_deletion = |other: &TrackedObject| {
+            object_key(other) == object_key(object) && other.deletion_requested_at == object.deletion_requested_at
+        };
+        objects::is_injection(object)
+            && object.deletion_requested_at.is_some()
             && !observations.deleted_objects.contains(&object_key(object))
-            && status.tracked_objects.iter().all(|other| object_key(other) != object_key(object))
+            && !status.tracked_objects.iter().any(is_same_deletion)
     });
-    let describe = |object: &soak_api::status::TrackedObject| {
+    let describe = |object: &TrackedObject| {
         let cause = observations.pending_deletions.get(&object_key(object));
         let cause = cause.map_or_else(String::new, |cause| format!(": {cause}"));
         let name = format!("{}/{}", object.namespace, object.name);

@@ -40,12 +40,11 @@ pub(super) fn delete_tracked(scopes: &[DeleteAfter], status: &mut SoakRunStatus,
 
 /// Requests the deletion of the injections of a cycle, so that no fault remains. Returns whether all of them are deleted.
 pub(super) fn delete_injections(status: &mut SoakRunStatus, context: &mut Context<'_>) -> bool {
-    let is_injection = |object: &TrackedObject| {
-        object.delete_after != DeleteAfter::Run
-            && object.kind == "FailureInjection"
-            && object.api_version.starts_with(names::GROUP)
-    };
-    delete_matching(is_injection, status, context)
+    delete_matching(|object| object.delete_after != DeleteAfter::Run && is_injection(object), status, context)
+}
+
+pub(super) fn is_injection(object: &TrackedObject) -> bool {
+    object.kind == "FailureInjection" && object.api_version.starts_with(names::GROUP)
 }
 
 /// Stops tracking the injections whose faults remain, because only their journals have the old values. They are deleted with the run.
@@ -78,7 +77,7 @@ fn delete_matching(
     context: &mut Context<'_>,
 ) -> bool {
     let mut abandoned = Vec::new();
-    let SoakRunStatus { tracked_objects, clusters, .. } = status;
+    let SoakRunStatus { tracked_objects, clusters, termination, unreverted_injections, .. } = status;
     tracked_objects.retain_mut(|object| {
         if !is_obsolete(object) {
             return true;
@@ -91,6 +90,14 @@ fn delete_matching(
         let since = *object.deletion_requested_at.get_or_insert(context.now);
         if context.has_reached(deletion_deadline(object, since, clusters, context)) {
             abandoned.push(name);
+            if is_injection(object) && termination.is_none() {
+                // The revert can still succeed, so the end of the run shows whether the fault remains.
+                (object.delete_after, object.deletion_requested_at) = (DeleteAfter::Run, None);
+                return true;
+            }
+            if is_injection(object) && unreverted_injections.len() < MAX_UNREVERTED_INJECTIONS {
+                unreverted_injections.push(object.name.clone());
+            }
             return false;
         }
         context.request(Effect::DeleteObject(object.clone()));
@@ -124,6 +131,8 @@ fn deletion_deadline(
     clusters: &[ClusterStatus],
     context: &Context<'_>,
 ) -> DateTime<Utc> {
+    // The operator may not have sent the request before it went down.
+    let since = context.resumed_at().map_or(since, |at| at.max(since));
     let latest = since + UNREACHABLE_TIMEOUT;
     if context.observations.unreachable_cluster(&object.cluster).is_some()
         || !context.observations.refers_to_cluster(&object.cluster, &object.cluster_id)

@@ -100,16 +100,42 @@ fn stopped_injection_reports_remaining_fault() {
     assert!(message.ends_with(&format!("injections whose faults remain: {name}")), "{message}");
 }
 
-#[test]
-fn run_whose_fault_remains_fails_although_criteria_are_met() {
-    let template = json!({"target": {"selector": {"matchLabels": {"app": "a"}}}, "podKill": {}});
-    let step = json!({"name": "fault", "continueOnFailure": true, "inject": {"template": template}});
+/// Returns a run that tolerates the failure of its injection.
+fn fail_tolerated_injection(reason: &str) -> World {
+    let step = json!({"name": "fault", "continueOnFailure": true, "inject": {"template": {}}});
     let mut world = World::new(json!({"phases": [{"name": "work", "steps": [step]}]}));
     while world.status().current_section.is_none() {
         world.reconcile_until_crash(1);
     }
-    world.finish_step(world.live_step(), StepResult::failed(reason::LEFT_BEHIND, "immutable"));
-    let status = world.run_for(HOUR);
-    assert_eq!(status.cycles.succeeded, 1);
-    assert_eq!((status.phase.as_str(), status.reason.as_str()), ("Failed", reason::LEFT_BEHIND));
+    world.blocks_deletions = true;
+    world.finish_step(world.live_step(), StepResult::failed(reason, ""));
+    world.settle();
+    world
+}
+
+#[test]
+fn run_whose_fault_remains_fails_although_criteria_are_met() {
+    for failure in [reason::LEFT_BEHIND, reason::STOP_TIMEOUT] {
+        let status = fail_tolerated_injection(failure).run_for(HOUR);
+        assert_eq!(status.cycles.succeeded, 1);
+        assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Failed, reason::LEFT_BEHIND), "{failure}");
+    }
+}
+
+#[test]
+fn late_revert_does_not_fail_run() {
+    let mut world = fail_tolerated_injection(reason::STOP_TIMEOUT);
+    world.advance_seconds(150);
+    assert_eq!(world.status().cycles.succeeded, 1);
+    world.blocks_deletions = false;
+    assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded);
+}
+
+#[test]
+fn downtime_does_not_count_as_time_to_delete_object() {
+    let mut world = fail_tolerated_injection(reason::STOP_TIMEOUT);
+    let tracked = world.status().tracked_objects;
+    world.now += HOUR;
+    world.restarted_at = Some(world.now);
+    assert_eq!(world.next_decision().status.tracked_objects, tracked);
 }

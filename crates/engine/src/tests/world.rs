@@ -105,6 +105,8 @@ pub struct World {
     /// Time of the last restart of the operator.
     pub restarted_at: Option<DateTime<Utc>>,
     pub outdated_steps: Vec<StepKey>,
+    /// Whether finalizers keep all deleted objects.
+    pub blocks_deletions: bool,
     /// End of the last outage of the API server.
     pub interrupted_at: Option<DateTime<Utc>>,
     pub deleted: bool,
@@ -161,6 +163,7 @@ impl World {
             step_observations: BTreeMap::new(),
             restarted_at: None,
             outdated_steps: Vec::new(),
+            blocks_deletions: false,
             interrupted_at: None,
             deleted: false,
             notifications: Vec::new(),

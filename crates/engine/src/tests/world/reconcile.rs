@@ -145,7 +145,8 @@ impl World {
             Effect::DeleteObject(object) => {
                 self.requested_deletions.push(object.name.clone());
                 let object_name = object_key(&object);
-                if self.is_unreachable(&object.cluster)
+                if self.blocks_deletions
+                    || self.is_unreachable(&object.cluster)
                     || !self.observe().refers_to_cluster(&object.cluster, &object.cluster_id)
                     || self.deleted_objects.contains(&object_name)
                 {
