@@ -263,7 +263,7 @@ pub struct FailureInjectionSpec {
     /// Whether to only select the targets and validate the fault. `status.preview` then lists the targets.
     #[serde(default, skip_serializing_if = "is_false")]
     pub dry_run: bool,
-    /// Time between the end of the injection and its deletion. If unset, the injection is kept.
+    /// Time between the end of the injection and its deletion. If unset, or if its fault remains, the injection is kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_after_finished: Option<Duration>,
 }

@@ -336,8 +336,8 @@ pub struct SoakRunSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub rerun_token: Option<String>,
-    /// Time between the end of the run and its deletion. Its ConfigMaps are deleted too. If unset, the run is kept. A run of a schedule
-    /// is also kept if it has succeeded in a comparison with a baseline, or has the reason `NoBaseline`.
+    /// Time between the end of the run and its deletion. Its ConfigMaps are deleted too. If unset, or if a fault remains, the run is
+    /// kept. A run of a schedule is also kept if it has succeeded in a comparison with a baseline, or has the reason `NoBaseline`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_after_finished: Option<Duration>,
 }

@@ -191,6 +191,7 @@ fn advance_finished(status: &SoakRunStatus, has_finalizer: bool, context: &mut C
     if let (Some(ttl), Some(finished)) = (context.run.spec.ttl_after_finished, status.finished_at)
         && !context.is_deleting()
         && is_notified
+        && status.unreverted_injections.is_empty()
         && !checks::baseline::is_needed_by_schedule(context.run, status)
         && context.has_reached(finished + ttl.as_chrono())
     {

@@ -146,6 +146,7 @@ impl InjectionMachine<'_> {
         }
         if let (Some(ttl), Some(finished)) = (self.injection.spec.ttl_after_finished, self.status.finished_at)
             && !self.is_deleting()
+            && self.status.reason != reason::LEFT_BEHIND
             && self.has_reached(finished + ttl.as_chrono())
         {
             self.effects.push(InjectionEffect::Delete);

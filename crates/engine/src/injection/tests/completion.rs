@@ -657,3 +657,15 @@ fn injection_of_run_follows_its_step() {
     assert_eq!(decide(Some(StepState::Active)).effects, [InjectionEffect::FindTargets]);
     assert_eq!(decide(Some(StepState::Stopping)).status.reason, reason::ABORTED);
 }
+
+#[test]
+fn injection_whose_fault_remains_is_kept_after_ttl() {
+    let mut world =
+        World::new(&json!({"duration": "10s", "ttlAfterFinished": "1s"})).in_phase(InjectionPhase::Injected);
+    start_revert(&mut world);
+    let entries = [(0, EntryObservation::Irreversible { message: "immutable".into() })].into();
+    let status = world.decide(&InjectionObservations { entries, ..InjectionObservations::default() }).status;
+    world.injection.status = Some(status);
+    world.settle_after(TimeDelta::hours(1));
+    assert!(!world.deleted);
+}
