@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{
     FaultContext, InjectionError, InjectionLimits, TOO_SLOW, grants_permissions, injected, injection_failure,
-    object_client, object_ref, read_failure, recovery::is_unobserved, revert_failure, stateful_set,
+    object_client, object_ref, read_failure, revert_failure, rollback,
 };
 use soak_api::{
     failureinjection::{EntryState, FieldChange, JournalEntry, RevertAction},
@@ -71,8 +71,8 @@ pub(super) async fn entries(
             let patch = json!({"metadata": {"annotations": {"soak.dev/dry-run": "true"}}});
             target.patch(PatchKind::Merge, None, &patch, WriteMode::DryRun).await?;
         }
-        if stateful_set::starts_rollout(&fields, &before) {
-            stateful_set::check_permissions(ctx, &target).await?;
+        if rollback::starts_rollout(&fields, &before) {
+            rollback::check_permissions(ctx, &target).await?;
         }
         let managers = managers::find_lost_fields(&before, &after);
         let revert = RevertAction::Fields { subresource: String::new(), fields, managers };
@@ -249,24 +249,6 @@ fn changes_immutable_data(operations: &[Value], object: &Value) -> bool {
     object["immutable"] == true && operations.iter().any(is_data)
 }
 
-/// Returns why a workload doesn't replace its pods that have the template of the fault.
-fn find_stopped_rollback(fields: &[FieldChange], unreverted: &Value, object: &Value) -> Option<&'static str> {
-    fields.iter().find(|field| field.path.starts_with("/spec/template/") && !is_unchanged(field))?;
-    let (spec, status) = (&object["spec"], &unreverted["status"]);
-    match object["kind"].as_str()? {
-        "Deployment" if spec["paused"] == true && status["replicas"].as_i64()? > 0 => {
-            Some("the Deployment is paused, so its pods keep the patched template; resume the Deployment")
-        }
-        "StatefulSet" if !is_unobserved(unreverted) => {
-            let partition = spec["updateStrategy"]["rollingUpdate"]["partition"].as_u64().filter(|it| *it > 0)?;
-            let replaced = status["replicas"].as_u64()?.max(spec["replicas"].as_u64()?).saturating_sub(partition);
-            (status["updatedReplicas"].as_u64()? > replaced)
-                .then_some("pods below the partition of the StatefulSet keep the patched template; lower the partition")
-        }
-        _ => None,
-    }
-}
-
 /// Returns the result of a revert after which nothing is left to patch. `unreverted` is the object before the first patch of this
 /// attempt.
 fn classify_revert(
@@ -276,9 +258,6 @@ fn classify_revert(
     object: &Value,
     has_patched: bool,
 ) -> EntryObservation {
-    if let Some(cause) = unreverted.and_then(|unreverted| find_stopped_rollback(fields, unreverted, object)) {
-        return EntryObservation::Irreversible { message: cause.into() };
-    }
     let was_patched_earlier = has_patched && unreverted.is_none();
     let unreverted = unreverted.unwrap_or(object);
     if let Some(FieldChange { path, .. }) = find_left_behind(fields, unreverted, object) {
@@ -347,12 +326,16 @@ pub(super) async fn revert(
             {
                 continue;
             }
-            if stateful_set::starts_rollout(fields, &object)
-                && let Err(failure) = stateful_set::delete_stuck_pods(ctx, entry, &target).await
+            if rollback::starts_rollout(fields, &object)
+                && let Err(failure) = rollback::delete_stuck_pods(ctx, entry, &target).await
             {
                 return revert_failure(ctx, &entry.target, &failure).await;
             }
-            return classify_revert(entry, fields, unreverted.as_ref(), &object, has_patched);
+            return match rollback::find_remaining_fault(entry, fields, &target, &object).await {
+                Ok(Some(message)) => EntryObservation::Irreversible { message },
+                Ok(None) => classify_revert(entry, fields, unreverted.as_ref(), &object, has_patched),
+                Err(failure) => revert_failure(ctx, &entry.target, &failure).await,
+            };
         }
         // The object has not changed, so the API server rejects the previous values themselves.
         if rejected_version.as_ref() == Some(&object["metadata"]["resourceVersion"]) {
@@ -540,31 +523,6 @@ mod tests {
         let respond = reject_patches(json!({"probe": {"exec": "false", "period": 5}}));
         let seen = perform(&[probe], true, Duration::ZERO, EntryState::Injected, "n", respond).await;
         assert!(matches!(seen, EntryObservation::Irreversible { .. }), "{seen:?}");
-    }
-
-    #[test]
-    fn pods_keep_fault_if_rollback_is_stopped() {
-        let fields = [FieldChange::new("/spec/template/spec/hostname".into(), Some(json!("good")), Some(json!("bad")))];
-        let entry = JournalEntry { state: EntryState::Injected, ..JournalEntry::default() };
-        let partition = |at: u32| json!({"replicas": 3, "updateStrategy": {"rollingUpdate": {"partition": at}}});
-        for (kind, spec, updated, is_left_behind) in [
-            ("Deployment", json!({"paused": true}), 3, true),
-            // Another client has edited the template after the pause.
-            ("Deployment", json!({"paused": true}), 0, true),
-            ("Deployment", json!({}), 3, false),
-            ("StatefulSet", partition(0), 3, false),
-            ("StatefulSet", partition(1), 2, false),
-            ("StatefulSet", partition(1), 3, true),
-        ] {
-            let [unreverted, object] = ["bad", "good"].map(|hostname| {
-                let mut object =
-                    json!({"kind": kind, "spec": spec, "status": {"replicas": 3, "updatedReplicas": updated}});
-                object["spec"]["template"] = json!({"spec": {"hostname": hostname}});
-                object
-            });
-            let seen = classify_revert(&entry, &fields, Some(&unreverted), &object, true);
-            assert_eq!(matches!(seen, EntryObservation::Irreversible { .. }), is_left_behind, "{seen:?}");
-        }
     }
 
     #[tokio::test]

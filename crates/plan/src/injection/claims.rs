@@ -44,7 +44,13 @@ pub fn claims(journal: &[JournalEntry]) -> Vec<Claim> {
                     vec![on_target("/networkPolicy")]
                 }
                 RevertAction::Nothing | RevertAction::Created(_) => Vec::new(),
-                RevertAction::Fields { fields, .. } => fields.iter().map(|field| on_target(&field.path)).collect(),
+                RevertAction::Fields { fields, .. } => {
+                    let paths = fields.iter().map(|field| field.path.as_str());
+                    // These fields can keep a workload from rolling back the template of another fault.
+                    let stops_rollout =
+                        paths.clone().any(|it| it == "/spec/paused" || it.starts_with("/spec/updateStrategy"));
+                    paths.chain(stops_rollout.then_some("/spec/template")).map(on_target).collect()
+                }
                 RevertAction::Restore { .. } => vec![on_target("")],
                 RevertAction::Helper(task) => {
                     let name = task.arguments.first().map_or("", String::as_str);
@@ -328,5 +334,16 @@ mod tests {
         assert_eq!(find_deleted_owner(&child, &[&child, &parent]), Some(&parent));
         assert_eq!(find_deleted_owner(&parent, &[&child, &parent]), None);
         assert_eq!(find_deleted_owner(&child, &[&child, &circular]), None);
+    }
+
+    #[test]
+    fn pause_conflicts_with_patch_of_template() {
+        let patch = |path: &str| {
+            let revert = serde_json::from_value(json!({"type": "Fields", "fields": [{"path": path, "after": 1}]}));
+            claims(&[JournalEntry { revert: revert.unwrap(), ..JournalEntry::default() }])
+        };
+        let active = ActiveInjection { namespace: "n".into(), name: "i".into(), claims: patch("/spec/template/spec") };
+        assert!(find_conflict(&patch("/spec/paused"), [&active], "n").is_some());
+        assert!(find_conflict(&patch("/spec/replicas"), [&active], "n").is_none());
     }
 }

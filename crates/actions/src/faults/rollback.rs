@@ -1,14 +1,14 @@
-//! Replaces the pods that a fault in the template of a `StatefulSet` has broken.
+//! Handles the pods that keep a fault after their template is restored.
 //!
 //! The controller of a `StatefulSet` waits until a new pod is ready, even after the template is restored. The fault would stay in that pod.
 
-use std::time::Duration;
+use std::{collections::HashSet, time::Duration};
 
 use chrono::{DateTime, Utc};
 use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Pod};
 use kube::{Api, ResourceExt, api::ListParams};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{FaultContext, InjectionError, recovery::is_unobserved, require_permissions};
 use soak_api::{
@@ -23,9 +23,12 @@ use soak_net::{
     },
     pages::Pages,
 };
+use soak_plan::{expr::blocking::run_blocking, injection::fields::revert_operations};
 
 /// Maximum number of pods that a revert reads.
 const MAX_PODS: usize = 1_000;
+/// Maximum number of revisions of a template whose pods a revert compares with the fault.
+const MAX_REVISIONS: usize = 8;
 /// Maximum number of reads while a revert waits for the controller to observe the restored template.
 const MAX_READS: usize = 20;
 const READ_INTERVAL: Duration = Duration::from_millis(100);
@@ -90,18 +93,73 @@ fn is_stuck(pod: &Pod, set: &StatefulSet, injected_at: Option<DateTime<Utc>>) ->
     let is_ready = conditions.any(|it| it.type_ == "Ready" && it.status == "True");
     let is_owned = pod.owner_references().iter().any(|owner| Some(&owner.uid) == set.metadata.uid.as_ref());
     let partition = set.spec.update_strategy.as_ref().and_then(|it| it.rolling_update.as_ref()?.partition);
-    let is_older = (pod.creation_timestamp().zip(injected_at))
-        .is_some_and(|(created, injected)| created.0.as_second() + CLOCK_TOLERANCE_SECONDS < injected.timestamp());
     // The patched revision becomes the current one if all of its pods are ready, even briefly.
-    let is_unaffected = revision == status.current_revision.as_ref() && (is_older || partition > Some(0));
+    let is_unaffected =
+        revision == status.current_revision.as_ref() && (is_older(pod, injected_at) || partition > Some(0));
     let is_restored = revision == status.update_revision.as_ref();
     is_owned && !is_ready && !is_restored && !is_unaffected && pod.metadata.deletion_timestamp.is_none()
 }
 
+/// Returns whether a pod was created before the fault.
+fn is_older(pod: &Pod, injected_at: Option<DateTime<Utc>>) -> bool {
+    (pod.creation_timestamp().zip(injected_at))
+        .is_some_and(|(created, injected)| created.0.as_second() + CLOCK_TOLERANCE_SECONDS < injected.timestamp())
+}
+
+/// Returns a message if a pod has the fault, and its workload won't replace the pod.
+pub(super) async fn find_remaining_fault(
+    entry: &JournalEntry,
+    fields: &[FieldChange],
+    target: &ObjectClient,
+    workload: &Value,
+) -> Result<Option<String>, ApiFailure> {
+    let cause = match (entry.target.api_version.as_str(), entry.target.kind.as_str()) {
+        ("apps/v1", "Deployment") if workload["spec"]["paused"] == true => "the Deployment is paused; resume it",
+        ("apps/v1", "StatefulSet") if partition(workload) > Some(0) => "the StatefulSet has a partition; lower it",
+        _ => return Ok(None),
+    };
+    let fields: Vec<_> = fields.iter().filter(|field| field.path.starts_with("/spec/template/")).cloned().collect();
+    let selector = selector::parse(&Deserialize::deserialize(&workload["spec"]["selector"]).unwrap_or_default());
+    let Some(selector) = selector.ok().filter(|_| !fields.is_empty()) else { return Ok(None) };
+    let api = Api::<Pod>::namespaced(target.client.clone(), &target.namespace);
+    let mut pages = Pages::new(&api, ListParams::default().labels_from(&selector), MAX_PODS);
+    let mut revisions = HashSet::new();
+    loop {
+        let pods = match pages.next().await.map_err(ApiFailure::from) {
+            Err(failure) if failure.class == Class::Forbidden => {
+                return Ok(Some(format!("pods may keep the patched template, because {cause}")));
+            }
+            result => result?,
+        };
+        let Some(pods) = pods else { return Ok(None) };
+        for pod in pods.iter().filter(|pod| is_kept(pod, workload) && !is_older(pod, entry.injected_at)) {
+            let revision = ["pod-template-hash", "controller-revision-hash"].map(|it| pod.labels().get(it).cloned());
+            if revisions.len() < MAX_REVISIONS && revisions.insert(revision) && run_blocking(|| has_fault(pod, &fields))
+            {
+                return Ok(Some(format!("pod {} keeps the patched template, because {cause}", pod.name_any())));
+            }
+        }
+    }
+}
+
+fn partition(workload: &Value) -> Option<u64> {
+    workload["spec"]["updateStrategy"]["rollingUpdate"]["partition"].as_u64()
+}
+
+/// Returns whether a paused Deployment or a `StatefulSet` with a partition keeps a pod.
+fn is_kept(pod: &Pod, workload: &Value) -> bool {
+    let first = workload["spec"]["ordinals"]["start"].as_u64().unwrap_or(0);
+    let index = pod.name_any().rsplit('-').next().and_then(|it| it.parse::<u64>().ok()?.checked_sub(first));
+    pod.metadata.deletion_timestamp.is_none()
+        && partition(workload).is_none_or(|partition| index.is_some_and(|index| index < partition))
+}
+
+fn has_fault(pod: &Pod, fields: &[FieldChange]) -> bool {
+    !revert_operations(fields, &json!({"spec": {"template": pod}})).is_empty()
+}
+
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
@@ -132,6 +190,24 @@ mod tests {
                 after.parse().ok(),
             );
             assert_eq!(stuck, expected, "{pod}");
+        }
+    }
+
+    #[test]
+    fn fault_remains_only_in_patched_pod_that_is_not_replaced() {
+        let path = "/spec/template/spec/containers/name=app/image";
+        let fields = [FieldChange::new(path.into(), Some(json!("good")), Some(json!("bad")))];
+        let partition = json!({"updateStrategy": {"rollingUpdate": {"partition": 1}}});
+        for (spec, name, image, expected) in [
+            (&json!({"paused": true}), "web-7f9-x2k", "bad", true),
+            (&json!({"paused": true}), "web-7f9-x2k", "good", false),
+            (&partition, "db-0", "bad", true),
+            (&partition, "db-0", "other", false),
+            (&partition, "db-1", "bad", false),
+        ] {
+            let pod = json!({"metadata": {"name": name}, "spec": {"containers": [{"name": "app", "image": image}]}});
+            let pod = Pod::deserialize(&pod).unwrap();
+            assert_eq!(is_kept(&pod, &json!({"spec": spec})) && has_fault(&pod, &fields), expected, "{name} {image}");
         }
     }
 }
