@@ -31,11 +31,11 @@ const MANUAL_ENDPOINTS: &str = "the Service has no selector, so Kubernetes would
 /// objects.
 pub(super) fn check(journal: &[JournalEntry], targets: &[DynamicObject]) -> Result<(), InjectionError> {
     for (index, JournalEntry { target, revert, .. }) in journal.iter().enumerate() {
-        let spec = targets.get(index).map_or(&Value::Null, |object| &object.data["spec"]);
+        let object = targets.get(index).map_or(&Value::Null, |object| &object.data);
         let kind = (target.api_version.as_str(), target.kind.as_str());
         let rejection = match revert {
-            RevertAction::Restore { .. } => check_restore(kind, spec),
-            RevertAction::Fields { fields, .. } => check_patch(kind, spec, fields),
+            RevertAction::Restore { .. } => check_restore(kind, &object["spec"]),
+            RevertAction::Fields { fields, .. } => check_patch(kind, object, fields),
             _ => None,
         };
         if let Some((reason, problem)) = rejection {
@@ -71,7 +71,9 @@ fn check_restore(kind: (&str, &str), spec: &Value) -> Option<Rejection> {
 }
 
 /// Returns why these fields of an object with this API version and kind can't be changed and reverted.
-fn check_patch(kind: (&str, &str), spec: &Value, fields: &[FieldChange]) -> Option<Rejection> {
+fn check_patch(kind: (&str, &str), object: &Value, fields: &[FieldChange]) -> Option<Rejection> {
+    let (spec, status) = (&object["spec"], &object["status"]);
+    let is_rolling_out = status["updatedReplicas"] != status["replicas"];
     let find_change = |path: &str| {
         let is_below = |rest: &str| rest.is_empty() || rest.starts_with('/');
         fields.iter().find(|field| field.path.strip_prefix(path).is_some_and(is_below) && !is_unchanged(field))
@@ -112,6 +114,26 @@ fn check_patch(kind: (&str, &str), spec: &Value, fields: &[FieldChange]) -> Opti
         ),
         ("apps/v1", "Deployment") if spec["paused"] == true && find_change("/spec/template").is_some() => {
             (reason::INVALID, "a paused Deployment doesn't roll out its template; resume it first")
+        }
+        ("apps/v1", "Deployment")
+            if spec["paused"] == true && is_rolling_out && find_change("/spec/replicas").is_some() =>
+        {
+            (
+                reason::IRREVERSIBLE,
+                "the Deployment is paused during a rollout, so the revert could create pods of another version; resume it first",
+            )
+        }
+        ("apps/v1", "Deployment") if find_change("/spec/paused").and(find_change("/spec/template")).is_some() => {
+            (reason::INVALID, "a paused Deployment doesn't roll out its template; leave spec.paused out of the patch")
+        }
+        ("apps/v1", "StatefulSet")
+            if spec["updateStrategy"]["rollingUpdate"]["partition"].as_u64() > Some(0)
+                && find_change("/spec/updateStrategy").and(find_change("/spec/template")).is_some() =>
+        {
+            (
+                reason::IRREVERSIBLE,
+                "pods below the restored partition would keep the fault; leave spec.updateStrategy out of the patch",
+            )
         }
         ("batch/v1", "Job") if find_change("/spec/ttlSecondsAfterFinished").is_some() => (
             reason::IRREVERSIBLE,
@@ -242,6 +264,22 @@ mod tests {
             let journal = [serde_json::from_value(json!({"target": target, "revert": revert})).unwrap()];
             let object = serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
             assert_eq!(check(&journal, &[object]).is_ok(), is_accepted, "{spec}: {journal:?}");
+        }
+    }
+
+    #[test]
+    fn fault_that_conflicts_with_stopped_rollout_is_rejected() {
+        let partition = json!({"updateStrategy": {"rollingUpdate": {"partition": 1}}});
+        for (kind, spec, updated, paths, is_accepted) in [
+            ("Deployment", json!({"paused": true}), 2, &["/spec/replicas"][..], true),
+            ("Deployment", json!({"paused": true}), 1, &["/spec/replicas"], false),
+            ("Deployment", json!({}), 2, &["/spec/paused", "/spec/template"], false),
+            ("StatefulSet", partition.clone(), 2, &["/spec/template"], true),
+            ("StatefulSet", partition, 2, &["/spec/updateStrategy", "/spec/template"], false),
+        ] {
+            let object = json!({"spec": spec, "status": {"replicas": 2, "updatedReplicas": updated}});
+            let fields: Vec<_> = paths.iter().map(|it| FieldChange::new((*it).into(), None, Some(json!(0)))).collect();
+            assert_eq!(check_patch(("apps/v1", kind), &object, &fields).is_none(), is_accepted, "{object} {paths:?}");
         }
     }
 }
