@@ -389,14 +389,18 @@ async fn try_revert(
         None | Some((_, HelperPodState::Exited(HelperExit::Unknown(_)))) => {
             revert_with_second_helper(ctx, entry, task, settings, &second).await?
         }
-        Some((pod, HelperPodState::Exited(HelperExit::Succeeded | HelperExit::Interrupted))) => {
-            EntryObservation::HelperExited { at: exited_at(pod).unwrap_or_else(clock::now) }
-        }
         // Only this result tells the engine that an unconfirmed fault was active.
         Some((_, HelperPodState::Exited(HelperExit::TargetLost))) if entry.state == EntryState::Planned => {
             EntryObservation::Reverted { message: "the processes no longer exist".into() }
         }
-        Some((_, HelperPodState::Exited(HelperExit::TargetLost | HelperExit::TargetMissing))) => {
+        Some((
+            pod,
+            HelperPodState::Exited(exit @ (HelperExit::Succeeded | HelperExit::Interrupted | HelperExit::TargetLost)),
+        )) => {
+            let has_lost_target = matches!(exit, HelperExit::TargetLost);
+            EntryObservation::HelperExited { at: exited_at(pod).unwrap_or_else(clock::now), has_lost_target }
+        }
+        Some((_, HelperPodState::Exited(HelperExit::TargetMissing))) => {
             EntryObservation::TargetDeleted { message: "the processes no longer exist".into() }
         }
         Some((_, HelperPodState::Exited(HelperExit::NotStarted(message)))) => {

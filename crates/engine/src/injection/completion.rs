@@ -209,6 +209,7 @@ impl InjectionMachine<'_> {
             None if self.has_recovered_before_effect() => {
                 "the system was already healthy when the effect appeared".into()
             }
+            None if self.has_noticed_lost_target_late() => "the operator noticed the end of the fault too late".into(),
             None => return String::new(),
         };
         format!("; the time to recover is unknown, because {cause}")
@@ -221,6 +222,14 @@ impl InjectionMachine<'_> {
         self.status.journal.iter().any(|entry| {
             matches!(entry.revert, RevertAction::Fields { .. } | RevertAction::Toxic(_))
                 && entry.reverted_at > Some(deadline + MAX_REVERT_DELAY)
+        })
+    }
+
+    /// Returns whether the system had already recovered when the operator learned that a helper had lost its target.
+    fn has_noticed_lost_target_late(&self) -> bool {
+        let RecoveryState::Healthy { at, unhealthy_at: None } = self.observations.recovery else { return false };
+        self.status.journal.iter().max_by_key(|entry| entry.reverted_at).is_some_and(|entry| {
+            entry.state == EntryState::TargetDeleted && entry.reverted_at.is_some_and(|end| end + MAX_CHECK_GAP < at)
         })
     }
 

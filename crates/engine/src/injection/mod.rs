@@ -527,10 +527,14 @@ impl InjectionMachine<'_> {
                 (_, Some(EntryObservation::NotInjected { message, .. })) => (EntryState::NotInjected, message.as_str()),
                 (RevertAction::Nothing, _) => (EntryState::Reverted, ""),
                 (_, Some(EntryObservation::Reverted { message })) => (EntryState::Reverted, message.as_str()),
-                (_, Some(EntryObservation::HelperExited { at })) => {
+                (_, Some(EntryObservation::HelperExited { at, has_lost_target })) => {
                     // The clock of the node can be wrong.
                     entry.reverted_at = entry.injected_at.map(|start| start.max(*at).min(now));
-                    (EntryState::Reverted, "")
+                    if *has_lost_target {
+                        (EntryState::TargetDeleted, "the processes no longer exist")
+                    } else {
+                        (EntryState::Reverted, "")
+                    }
                 }
                 (_, Some(EntryObservation::TargetModified { message })) => (EntryState::Superseded, message.as_str()),
                 (_, Some(EntryObservation::TargetDeleted { message })) => (EntryState::TargetDeleted, message.as_str()),

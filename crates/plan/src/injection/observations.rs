@@ -75,9 +75,11 @@ pub enum EntryObservation {
     Reverted {
         message: String,
     },
-    /// A helper on the node has reverted the fault and exited.
+    /// A helper on the node has exited, and its fault has ended.
     HelperExited {
         at: DateTime<Utc>,
+        /// Whether the processes of the target ended before the helper reverted the fault.
+        has_lost_target: bool,
     },
     /// Another client has changed the target since the fault was injected. That change is kept.
     TargetModified {

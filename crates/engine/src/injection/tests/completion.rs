@@ -479,13 +479,18 @@ fn blocked_revert_does_not_count_as_time_to_recover() {
 
 #[test]
 fn fault_of_helper_ends_when_helper_exits() {
-    let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
-    start_revert(&mut world);
-    let at = world.now;
-    world.advance_time(TimeDelta::minutes(1));
-    let entries = [(0, EntryObservation::HelperExited { at })].into();
-    let status = world.decide(&InjectionObservations { entries, ..InjectionObservations::default() }).status;
-    assert_eq!((status.phase, status.journal[0].reverted_at), (InjectionPhase::Recovered, Some(at)));
+    for has_lost_target in [false, true] {
+        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+        start_revert(&mut world);
+        let at = world.now;
+        world.advance_time(TimeDelta::seconds(8));
+        let entries = [(0, EntryObservation::HelperExited { at, has_lost_target })].into();
+        let recovery = soak_plan::injection::RecoveryState::Healthy { at: world.now, unhealthy_at: None };
+        let status =
+            world.decide(&InjectionObservations { entries, recovery, ..InjectionObservations::default() }).status;
+        assert_eq!((status.phase, status.journal[0].reverted_at), (InjectionPhase::Recovered, Some(at)));
+        assert_eq!(status.time_to_recover_seconds.is_none(), has_lost_target, "{}", status.message);
+    }
 }
 
 #[test]
