@@ -25,6 +25,9 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Time that Helm needs to delete the operator. If a schedule created a run in this time, the run would never finish.
 const DELETION: TimeDelta = TimeDelta::seconds(15);
 
+/// Time without active runs and injections that must follow an abort. A pipeline can create its next run when the previous one has ended.
+const QUIET_TIME: Duration = Duration::from_secs(15);
+
 /// Run, injection or schedule. Users write the other fields, which can be large, invalid or deeply nested. The metadata has no managed
 /// fields, because these repeat the nesting of the spec.
 #[derive(Clone, Debug, Deserialize)]
@@ -100,6 +103,7 @@ pub struct Unfinished {
 /// Returns the remaining objects if they don't finish within `timeout`.
 pub async fn abort_all(client: &Client, namespace: Option<&str>, timeout: Duration) -> Result<(), Unfinished> {
     let deadline = Instant::now() + timeout;
+    let mut quiet_at = Instant::now();
     loop {
         let mut remaining = Vec::new();
         // Runs come first, because they create injections.
@@ -113,11 +117,14 @@ pub async fn abort_all(client: &Client, namespace: Option<&str>, timeout: Durati
                 remaining.push(format!("failed to list {}.{}: {error}", kind.plural, kind.group));
             }
         }
-        if remaining.is_empty() {
+        let now = Instant::now();
+        if !remaining.is_empty() {
+            if now >= deadline {
+                return Err(Unfinished { timeout, remaining });
+            }
+            quiet_at = now + QUIET_TIME;
+        } else if now >= quiet_at {
             return Ok(());
-        }
-        if Instant::now() >= deadline {
-            return Err(Unfinished { timeout, remaining });
         }
         tokio::time::sleep(INTERVAL).await;
     }
@@ -311,5 +318,18 @@ mod tests {
         });
         abort_all(&client, None, Duration::from_secs(3)).await.unwrap();
         assert!(patched.lock().is_empty(), "schedules continue after the next installation");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn abort_all_fails_while_client_keeps_creating_injections() {
+        let start = Instant::now();
+        let (client, _) = cluster(vec![injection("next", &json!({}))], move |object| {
+            if start.elapsed().as_secs().is_multiple_of(10) {
+                *object = injection("next", &json!({}));
+            } else if object["spec"]["abort"] == true {
+                object["metadata"]["finalizers"] = json!([]);
+            }
+        });
+        assert!(abort_all(&client, None, Duration::from_mins(1)).await.is_err());
     }
 }
