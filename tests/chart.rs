@@ -148,9 +148,12 @@ async fn assert_run_survives(namespace: &Namespace, upgrade: impl Future<Output 
 
 /// Checks that an upgrade can't abandon an active fault, or start a second operator while the first one runs without a lease.
 async fn assert_harmful_upgrades_are_rejected(upgrade: &[&str]) {
-    for change in
-        ["--set=watchNamespace=default", "--set=leaderElection.enabled=true", "--set=serviceAccount.name=other"]
-    {
+    for change in [
+        "--set=watchNamespace=default",
+        "--set=leaderElection.enabled=true",
+        "--set=serviceAccount.name=other",
+        "--set=fullnameOverride=other",
+    ] {
         let output = try_helm(&[upgrade, &[change]].concat()).await;
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success() && error.contains("/active is active"), "{change}: {error}");

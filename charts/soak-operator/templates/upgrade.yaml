@@ -5,7 +5,15 @@ operator don't share a lease, so both would execute steps.
 
 `helm template` skips this check, because `lookup` returns nothing without a cluster.
 */}}
-{{- with lookup "apps/v1" "Deployment" .Release.Namespace (include "soak-operator.fullname" .) }}
+{{- $deployed := dict }}
+{{- range (lookup "apps/v1" "Deployment" .Release.Namespace "").items }}
+{{- $labels := default (dict) .metadata.labels }}
+{{- $isOfRelease := and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (eq (get $labels "app.kubernetes.io/part-of") "soak-operator") }}
+{{- if or $isOfRelease (eq .metadata.name (include "soak-operator.fullname" $)) }}
+{{- $deployed = . }}
+{{- end }}
+{{- end }}
+{{- with $deployed }}
 {{- $before := dict }}
 {{- range .spec.template.spec.containers }}
 {{- range .env }}

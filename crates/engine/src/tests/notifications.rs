@@ -171,7 +171,7 @@ fn remaining_fault_is_reported() {
     // The injection can't be deleted, because its fault is not reverted.
     let mut stuck = world(spec);
     stuck.clusters.insert(String::new(), ClusterObservation::default());
-    assert_eq!(stuck.run_for(HOUR).phase, RunPhase::Succeeded);
+    assert_eq!(stuck.run_for(HOUR).reason, reason::LEFT_BEHIND);
     assert_eq!(kinds(&stuck), [FaultNotReverted, RunFinished]);
     assert!(messages(&stuck)[0].contains("was not reverted in time"), "{:?}", messages(&stuck));
 }
