@@ -108,7 +108,7 @@ pub struct RunCache {
     pub artifacts: Artifacts,
     /// Lock of the task that reads the Secrets for the redactor.
     pub reading_secrets: tokio::sync::Mutex<()>,
-    failures: ReconcileFailures,
+    pub(super) failures: ReconcileFailures,
 }
 
 impl AsRef<ReconcileFailures> for RunCache {

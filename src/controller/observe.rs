@@ -65,7 +65,7 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
     };
     Observations {
         since: Some(cache.observed_since()),
-        interrupted_at: ctx.clusters.operator_cluster().pods.interrupted_at(),
+        interrupted_at: ctx.clusters.operator_cluster().pods.interrupted_at().max(cache.failures.interrupted_at()),
         // The reconciler knows the stored spec.
         spec_changed: false,
         steps,

@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use chrono::{DateTime, Utc};
 use futures::{FutureExt, Stream, TryStreamExt, stream};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{
@@ -32,6 +33,7 @@ use super::{
 use crate::telemetry::{ErrorClass, StatusWrite};
 use soak_api::{names::event, text};
 use soak_net::{
+    clock,
     fair::{self, FairPermit},
     memory::OutOfMemory,
     results::StoreError,
@@ -46,6 +48,8 @@ const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const TASK_GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// Maximum length of the error for an invalid object, in bytes.
 const MAX_ERROR: usize = 1_024;
+/// Time without a successful status write that counts as an outage. A server whose storage is full still responds to other requests.
+const MAX_WRITE_DELAY: Duration = Duration::from_secs(5);
 /// Delays after conflicts.
 const CONFLICT_BACKOFF: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(3) };
 
@@ -133,12 +137,28 @@ struct Counts {
     conflicts: u32,
     /// End of the backoff after an error, and the version of the object when the backoff started.
     backoff: Option<(Instant, Option<String>)>,
+    /// Time since which the operator tries to write the status.
+    writing_since: Option<Instant>,
+    interrupted_at: Option<DateTime<Utc>>,
 }
 
 impl ReconcileFailures {
     /// Ends the backoff, because a request succeeded or a server responds again.
     pub(super) fn clear(&self) {
-        *self.0.lock() = Counts::default();
+        let interrupted_at = self.interrupted_at();
+        *self.0.lock() = Counts { interrupted_at, ..Counts::default() };
+    }
+
+    /// Records an attempt to write the status. Call [`clear`](Self::clear) after its success.
+    pub(super) fn start_write(&self, at: Instant) {
+        self.0.lock().writing_since.get_or_insert(at);
+    }
+
+    /// Returns the end of the latest period in which the operator could not write the status.
+    pub(super) fn interrupted_at(&self) -> Option<DateTime<Utc>> {
+        let counts = self.0.lock();
+        let is_delayed = counts.writing_since.is_some_and(|since| since.elapsed() >= MAX_WRITE_DELAY);
+        is_delayed.then(clock::now).or(counts.interrupted_at)
     }
 
     fn record_error(&self, metadata: &ObjectMeta, backoff: Backoff) -> Duration {
@@ -523,5 +543,17 @@ mod tests {
         let write = writes.recv().await.unwrap();
         assert!(timeout(TIMEOUT / 2, write).await.is_ok(), "the reconcile still waits for its write");
         operator.abort();
+    }
+
+    #[test]
+    fn only_long_delay_of_status_write_is_outage() {
+        for (delay, is_outage) in [(Duration::ZERO, false), (MAX_WRITE_DELAY, true)] {
+            let failures = ReconcileFailures::default();
+            failures.start_write(Instant::now().checked_sub(delay).unwrap());
+            failures.start_write(Instant::now());
+            assert_eq!(failures.interrupted_at().is_some(), is_outage);
+            failures.clear();
+            assert_eq!(failures.interrupted_at().is_some(), is_outage);
+        }
     }
 }

@@ -330,6 +330,7 @@ impl RunReconciler<'_> {
 
     async fn write_status(&mut self) -> Result<(), ReconcileError> {
         let sent_at = Instant::now();
+        self.cache.failures.start_write(sent_at);
         let written = write::replace_run_status(&self.ctx.client, &self.run).await;
         self.ctx.metrics.record_status_write(write_result(&written));
         self.record_write(written.map_err(api_error)?, sent_at);

@@ -60,12 +60,12 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     status.current_section = Some(section);
 }
 
-/// Gives the cleanup and the phases with `finally` their whole timeouts again after a restart of the operator. Otherwise, downtime would
+/// Gives the cleanup and the phases with `finally` their whole timeouts again after a restart or an outage. Otherwise, downtime would
 /// skip the steps that revert the changes of the run.
 fn restart_cleanup_timeout(plan: &Plan, section: &mut SectionStatus, context: &Context<'_>) {
     let cleans_up = |phase: &&PhasePlan| phase.finally || section.section == SectionKind::Cleanup;
     let current = current_phase(plan.section(section.section), section).filter(cleans_up);
-    let Some((current, since)) = current.zip(context.observations.since) else { return };
+    let Some((current, since)) = current.zip(context.resumed_at()) else { return };
     let restarted = |timeout: soak_api::Duration| since.trunc_subsecs(3) + timeout.as_chrono();
     section.deadline = section.deadline.max(restarted(timeout(plan, section)));
     if let Some(phase) = section.phases.last_mut().filter(|phase| phase.outcome.is_none()) {

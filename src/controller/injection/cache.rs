@@ -65,7 +65,7 @@ pub struct InjectionCache {
     created_at: Instant,
     inner: Mutex<Inner>,
     remote: Mutex<Option<Remote>>,
-    failures: ReconcileFailures,
+    pub(super) failures: ReconcileFailures,
 }
 
 impl Default for InjectionCache {
@@ -225,7 +225,7 @@ impl InjectionCache {
     }
 
     pub(super) fn interrupted_at(&self) -> Option<DateTime<Utc>> {
-        self.inner.lock().interrupted_at
+        self.failures.interrupted_at().max(self.inner.lock().interrupted_at)
     }
 
     /// Returns whether the kubeconfig of the injection is missing, invalid or rejected.

@@ -318,6 +318,7 @@ impl InjectionReconciler<'_> {
         let journaled = before.journal.is_empty() && !status.journal.is_empty();
         self.injection.status = Some(status);
         let sent = Instant::now();
+        self.cache.failures.start_write(sent);
         let written = write::replace_status(&self.ctx.controller.client, &self.injection).await;
         self.ctx.controller.metrics.record_status_write(reconcile::write_result(&written));
         self.injection.metadata = written.map_err(reconcile::api_error)?;
