@@ -111,6 +111,9 @@ pub struct MonitorStatus {
     /// Time at which the latest recorded section finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded_until: Option<DateTime<Utc>>,
+    /// Time until which the alerts include the conditions that have ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alerted_until: Option<DateTime<Utc>>,
     /// Samples of each pod of a `podUsage` monitor, encoded like `series`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pods: Vec<PodUsage<String>>,

@@ -200,13 +200,23 @@ fn update_alerts(
             .interrupted_at
             .filter(|at| *at <= context.now)
             .map_or(since, |at| since.max(at.trunc_subsecs(3)));
-        active.push((monitor_failed, String::new(), ActiveCondition { since, cause: cause.clone() }));
+        active.push((
+            monitor_failed,
+            String::new(),
+            ActiveCondition { since, until: context.now, cause: cause.clone() },
+        ));
     }
     // Until the first evaluation after a swap of roles, the observation is about the other cluster.
     let current = observation.active_conditions.iter().filter(|((rule, subject), _)| {
         observation.is_known(*rule, subject) && is_on_current_cluster(monitor, roles, subject)
     });
     active.extend(current.map(|((rule, subject), it)| (*rule, subject.clone(), it.clone())));
+    for (rule, (subject, condition)) in take_missed_conditions(monitor, observation, alerts) {
+        if is_on_current_cluster(monitor, roles, subject) {
+            active.retain(|it| (&it.0, &it.1) != (rule, subject));
+            active.push((*rule, subject.clone(), condition.clone()));
+        }
+    }
     let mut list = std::mem::take(&mut alerts.items);
     for alert in list.iter_mut().filter(|alert| alert.monitor == monitor.name && alert.state != AlertState::Resolved) {
         let Some(index) = monitor.rules.iter().position(|rule| rule.name == alert.alert) else { continue };
@@ -248,6 +258,26 @@ fn update_alerts(
         list.push(alert);
     }
     alerts.items = list;
+}
+
+/// Returns the conditions that have ended before their alert was stored, for example because the status could not be written. Returns
+/// each of them only once.
+fn take_missed_conditions<'a>(
+    monitor: &MonitorPlan,
+    observation: &'a MonitorObservation,
+    alerts: &mut Alerts,
+) -> Vec<(&'a usize, &'a (String, ActiveCondition))> {
+    let Some(latest) = observation.ended_conditions.values().map(|(_, it)| it.until).max() else { return Vec::new() };
+    let alerted_until = monitor_status(alerts, &monitor.name).alerted_until.replace(latest);
+    let is_missed = |(rule, (subject, condition)): &(&usize, &(String, ActiveCondition))| {
+        let has_fired = |alert: &Alert| {
+            (&alert.monitor, &alert.subject) == (&monitor.name, subject)
+                && monitor.rules.get(**rule).is_some_and(|rule| rule.name == alert.alert)
+                && was_firing_during(alert, condition.since, DateTime::<Utc>::MAX_UTC)
+        };
+        Some(condition.until) > alerted_until && !alerts.items.iter().any(has_fired)
+    };
+    observation.ended_conditions.iter().filter(is_missed).collect()
 }
 
 fn update_alert(

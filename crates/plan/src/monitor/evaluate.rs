@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::Value;
 
 use super::{MonitorPlan, PodSeries, Source, usage};
@@ -188,6 +188,8 @@ pub fn to_sample(number: f64) -> Option<f64> {
 pub struct ActiveCondition {
     /// Time at which this process first observed it.
     pub since: DateTime<Utc>,
+    /// Time of the latest evaluation in which the condition was true.
+    pub until: DateTime<Utc>,
     pub cause: String,
 }
 
@@ -202,6 +204,10 @@ pub struct MonitorObservation {
     pub error: Option<(DateTime<Utc>, String)>,
     /// Active conditions by index of the rule and name of the subject. They are outdated if [`is_known`](Self::is_known) returns false.
     pub active_conditions: BTreeMap<(usize, String), ActiveCondition>,
+    /// Latest condition of each rule that has ended after it was true for long enough to fire, with its subject.
+    pub ended_conditions: BTreeMap<usize, (String, ActiveCondition)>,
+    /// Time for which the condition of each rule must be true.
+    hold_durations: Vec<TimeDelta>,
     /// Conditions that the last evaluation could not determine. Unset if it failed as a whole.
     failed_conditions: Option<BTreeSet<(usize, String)>>,
     /// Samples that are not in a record yet.
@@ -227,8 +233,6 @@ pub struct MonitorObservation {
     is_checked: bool,
     /// Whether the checks already have an evaluation for the current interval.
     is_recorded: bool,
-    /// Whether there was no evaluation yet.
-    is_new: bool,
 }
 
 impl MonitorObservation {
@@ -242,6 +246,8 @@ impl MonitorObservation {
             read_at: None,
             error: None,
             active_conditions: BTreeMap::new(),
+            ended_conditions: BTreeMap::new(),
+            hold_durations: plan.rules.iter().map(|rule| rule.hold_duration.as_chrono()).collect(),
             failed_conditions: None,
             failures: evaluations.clone(),
             sampled_failures: evaluations,
@@ -255,7 +261,6 @@ impl MonitorObservation {
             pods: PodSeries::new(MAX_POD_BUCKETS, width),
             new_pods: PodSeries::new(MAX_POD_BUCKETS, width),
             is_recorded: false,
-            is_new: true,
         }
     }
 
@@ -324,7 +329,6 @@ impl MonitorObservation {
         evaluation: Result<Vec<SubjectEvaluation>, MonitorError>,
         sampled: bool,
     ) -> bool {
-        let is_new = std::mem::take(&mut self.is_new);
         let subjects = match evaluation {
             Err(MonitorError(message)) => {
                 self.failed_conditions = None;
@@ -344,7 +348,7 @@ impl MonitorObservation {
         }
         self.is_recorded = !sampled && (self.is_recorded || is_new_condition);
         let error = subjects.iter().find_map(|subject| subject.error.as_deref());
-        let mut changed = self.set_error(now, error) || is_new || is_extreme;
+        let mut changed = self.set_error(now, error) || is_extreme;
         let before = self.active_conditions.len();
         let mut active_conditions = BTreeMap::<(usize, String), _>::new();
         let mut failed_conditions = BTreeSet::new();
@@ -376,14 +380,19 @@ impl MonitorObservation {
                 }
                 let since = before.map_or(now, |before| before.since);
                 changed |= before.is_none();
-                active_conditions.insert(key, ActiveCondition { since, cause });
+                active_conditions.insert(key, ActiveCondition { since, until: now, cause });
             }
         }
         self.pods.record(now.timestamp_millis(), &pods);
         self.new_pods.record(now.timestamp_millis(), &pods);
         changed |= self.is_checked && !pods.is_empty();
         changed |= active_conditions.len() != before || self.failed_conditions.as_ref() != Some(&failed_conditions);
-        self.active_conditions = active_conditions;
+        for (key, condition) in std::mem::replace(&mut self.active_conditions, active_conditions) {
+            let fires = self.hold_durations.get(key.0).is_some_and(|hold| condition.until - condition.since >= *hold);
+            if fires && !self.active_conditions.contains_key(&key) {
+                self.ended_conditions.insert(key.0, (key.1, condition));
+            }
+        }
         self.failed_conditions = Some(failed_conditions);
         changed
     }

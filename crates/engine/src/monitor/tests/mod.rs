@@ -118,6 +118,22 @@ fn alert_fires_after_condition_was_true_for_duration() {
     assert_eq!(world.alert_status().summary, "0 firing, 1 in total");
 }
 
+#[test]
+fn condition_that_ends_before_status_is_written_fires_once() {
+    for (hold, expected) in [("0s", &[("High", Resolved)][..]), ("10s", &[("High", Resolved)]), ("11s", &[])] {
+        let mut world = world(json!({"for": hold}));
+        world.evaluate(1, Some(1.0));
+        for seconds in [2, 12] {
+            let result = evaluate(&world.plan().monitors[0], &Scope::new(), vec![subject("x=1", 11.0)]);
+            world.monitors.get_mut("m").unwrap().update(at(seconds), result, true);
+        }
+        for seconds in [13, 14] {
+            world.evaluate(seconds, Some(1.0));
+            assert_eq!(world.alerts(), expected, "{hold}");
+        }
+    }
+}
+
 /// The watch of a cluster that hangs keeps a healthy object.
 #[test]
 fn cycle_waits_until_cluster_of_monitor_responds() {
