@@ -193,33 +193,40 @@ impl InjectionCache {
         self.inner.lock().patched.entry(index).or_insert_with(|| Arc::new(is_resumed.into())).clone()
     }
 
-    /// Records that the last check of a journal entry could not reach its cluster.
+    /// Records that the last check of a journal entry had no result.
     pub(super) fn record_missed_check(&self, index: usize) {
         self.inner.lock().missed_checks.insert(index);
     }
 
-    /// Executes `check` once if the last check of a journal entry was missed. Call this before the revert, which hides whether the fault
-    /// still existed.
+    /// Executes `check` if the last check of a journal entry was missed. Call this before the revert, which hides whether the fault
+    /// still existed. Returns the failure if the revert must wait for another check.
     pub(super) async fn repeat_missed_check(
         &self,
         index: usize,
         check: impl Future<Output = Option<EntryObservation>>,
-    ) {
+    ) -> Option<EntryObservation> {
         if !self.inner.lock().missed_checks.remove(&index) {
-            return;
+            return None;
         }
-        if let Some(end @ (EntryObservation::Ended { by_client: true, .. } | EntryObservation::Failed { .. })) =
-            check.await
-        {
-            self.inner.lock().late_check = Some(end.shorten());
+        match check.await? {
+            failure @ EntryObservation::Retrying { .. } => {
+                self.record_missed_check(index);
+                self.record_interruption();
+                return Some(failure);
+            }
+            end @ (EntryObservation::Ended { by_client: true, .. } | EntryObservation::Failed { .. }) => {
+                self.inner.lock().late_check = Some(end.shorten());
+            }
+            _ => {}
         }
+        None
     }
 
     pub(super) fn late_check(&self) -> Option<EntryObservation> {
         self.inner.lock().late_check.clone()
     }
 
-    /// Records that the operator can't check the recovery now.
+    /// Records that the operator can't check the fault or the recovery now.
     pub(super) fn record_interruption(&self) {
         self.inner.lock().interrupted_at = Some(clock::now());
     }
@@ -602,5 +609,17 @@ mod tests {
         }
         assert!(next(Duration::from_millis(300)) <= Duration::from_millis(375), "the last check is at the deadline");
         assert!(next(Duration::ZERO) > LOST_WRITE_CHECK_INTERVAL, "the normal backoff applies after the deadline");
+    }
+
+    #[tokio::test]
+    async fn missed_check_is_repeated_until_it_has_result() {
+        let cache = InjectionCache::default();
+        let failure = Some(EntryObservation::Retrying { message: "forbidden".into() });
+        let end = Some(EntryObservation::Ended { by_client: true, message: String::new() });
+        cache.record_missed_check(0);
+        for (result, delays_revert) in [(&failure, true), (&failure, true), (&end, false), (&failure, false)] {
+            assert_eq!(cache.repeat_missed_check(0, async { result.clone() }).await.is_some(), delays_revert);
+        }
+        assert_eq!(cache.late_check(), end);
     }
 }

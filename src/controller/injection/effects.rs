@@ -39,6 +39,9 @@ const TERMINATION_CHECK_TIME: Duration = Duration::from_secs(10);
 /// Maximum duration of the last checks of a fault and of its effect. They delay the revert.
 const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Maximum duration of a check that replaces a missed last check.
+const REPEATED_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Time that the operator usually needs after startup to read the kill switch.
 const STARTUP_TIME: Duration = Duration::from_secs(10);
 
@@ -188,10 +191,31 @@ impl InjectionReconciler<'_> {
         Ok(result)
     }
 
+    /// Returns how the fault of a journal entry has ended, if it has. The revert repeats a last check that has no result.
+    async fn check(
+        &self,
+        context: &FaultContext<'_>,
+        index: usize,
+        entry: &JournalEntry,
+        is_last: bool,
+    ) -> Option<EntryObservation> {
+        match timeout(faults::check_timeout(context.deadline), faults::check(context, entry)).await {
+            Err(_) | Ok(Some(EntryObservation::Retrying { .. })) => {
+                if is_last {
+                    self.cache.record_missed_check(index);
+                }
+                None
+            }
+            Ok(end) => end,
+        }
+    }
+
     /// Reverts the fault of a journal entry.
     async fn revert(&self, context: &FaultContext<'_>, index: usize, entry: &JournalEntry) -> EntryObservation {
-        let check = async { timeout(LAST_CHECK_TIMEOUT, Box::pin(faults::check(context, entry))).await.ok()? };
-        self.cache.repeat_missed_check(index, check).await;
+        let check = async { timeout(REPEATED_CHECK_TIMEOUT, Box::pin(faults::check(context, entry))).await.ok()? };
+        if let Some(failure) = self.cache.repeat_missed_check(index, check).await {
+            return self.classify_failure(failure);
+        }
         match self.wait_for_owner(entry) {
             Some(waiting) => waiting,
             None => self.classify_failure(faults::revert(context, entry).await),
@@ -269,7 +293,7 @@ impl InjectionReconciler<'_> {
                             .then(|| Instant::now() + TERMINATION_CHECK_TIME);
                         (index, task, Some(outcome), check_until)
                     }
-                    Task::Check => (index, task, faults::check(&context, entry).await, None),
+                    Task::Check => (index, task, self.check(&context, index, entry, has_checked_fault).await, None),
                     Task::Revert => {
                         let outcome = self.revert(&context, index, entry).await;
                         // The engine soon decides whether the fault has ended.

@@ -204,15 +204,15 @@ pub(super) async fn check(
     ctx: &FaultContext<'_>,
     entry: &JournalEntry,
     fields: &[FieldChange],
-) -> Option<EntryObservation> {
-    let object = match look_up_target(ctx, entry).await.ok()? {
-        TargetLookup::Missing(message) => return Some(EntryObservation::Ended { by_client: false, message }),
+) -> Result<Option<EntryObservation>, ApiFailure> {
+    let object = match look_up_target(ctx, entry).await? {
+        TargetLookup::Missing(message) => return Ok(Some(EntryObservation::Ended { by_client: false, message })),
         TargetLookup::Object(_, object) => object,
     };
-    let field = run_merge(fields, || find_ended_field(fields, &object))?;
+    let Some(field) = run_merge(fields, || find_ended_field(fields, &object)) else { return Ok(None) };
     let verb = if run_merge(fields, || is_overwritten(field, &object)) { "changed" } else { "reverted" };
     let message = format!("another client {verb} {} of {}", field.path, entry.target.title());
-    Some(EntryObservation::Ended { by_client: true, message })
+    Ok(Some(EntryObservation::Ended { by_client: true, message }))
 }
 
 /// Restores the first field whose previous value the API server accepts, so that one refused field doesn't keep the fault in all others.

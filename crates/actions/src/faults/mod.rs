@@ -203,29 +203,34 @@ pub async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
     }
 }
 
-/// Returns how the fault of a journal entry ended, or `None` if it still exists or the answer is not certain.
+/// Returns how the fault of a journal entry ended, or `None` if nothing shows that it has ended. Returns [`EntryObservation::Retrying`] if
+/// a request fails that the revert needs too.
 pub async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<EntryObservation> {
-    let check = async {
-        // The permissions to read the target are deleted with its namespace.
-        let namespace = &entry.target.namespace;
-        if !namespace.is_empty() && ctx.cluster.is_namespace_terminating(namespace).await {
-            let message = format!("the target is deleted with namespace {namespace}");
-            return Some(EntryObservation::Ended { by_client: false, message });
-        }
-        match &entry.revert {
-            RevertAction::Nothing => None,
-            RevertAction::Fields { fields, .. } => fields::check(ctx, entry, fields).await,
-            RevertAction::Restore { .. } => restore::check(ctx, entry).await,
-            RevertAction::Created(object) => resource::check(ctx, entry, object).await,
-            RevertAction::Toxic(toxic_ref) => toxic::check(ctx, toxic_ref).await,
-            RevertAction::Helper(task) => helper::check(ctx, entry, task).await,
-        }
+    // The permissions to read the target are deleted with its namespace.
+    let namespace = &entry.target.namespace;
+    if !namespace.is_empty() && ctx.cluster.is_namespace_terminating(namespace).await {
+        let message = format!("the target is deleted with namespace {namespace}");
+        return Some(EntryObservation::Ended { by_client: false, message });
+    }
+    let (object, result) = match &entry.revert {
+        RevertAction::Nothing => return None,
+        RevertAction::Toxic(toxic_ref) => return toxic::check(ctx, toxic_ref).await,
+        RevertAction::Helper(task) => return helper::check(ctx, entry, task).await,
+        RevertAction::Fields { fields, .. } => (&entry.target, fields::check(ctx, entry, fields).await),
+        RevertAction::Restore { .. } => (&entry.target, restore::check(ctx, entry).await),
+        RevertAction::Created(created) => (&created.object, resource::check(ctx, entry, created).await),
     };
-    tokio::time::timeout(check_timeout(ctx.deadline), check).await.ok().flatten()
+    match result {
+        Err(failure) if matches!(failure.class, Class::Transient | Class::Forbidden | Class::ImpersonationDenied) => {
+            Some(revert_failure(ctx, object, &failure).await)
+                .filter(|it| matches!(it, EntryObservation::Retrying { .. }))
+        }
+        result => result.ok()?,
+    }
 }
 
 /// Returns the maximum duration of a check. A server that responds slowly must not delay the revert.
-fn check_timeout(deadline: Option<DateTime<Utc>>) -> Duration {
+pub fn check_timeout(deadline: Option<DateTime<Utc>>) -> Duration {
     deadline.map_or(CHECK_TIMEOUT, |at| clock::until(at).min(CHECK_TIMEOUT))
 }
 

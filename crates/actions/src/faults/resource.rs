@@ -15,7 +15,11 @@ use soak_api::{
     fault::ResourceFault,
     names::{GROUP, VERSION, label, reason},
 };
-use soak_net::cluster::{error::Class, kinds::uid, object::WriteMode};
+use soak_net::cluster::{
+    error::{ApiFailure, Class},
+    kinds::uid,
+    object::WriteMode,
+};
 use soak_plan::{
     expr::{Condition, ExprError, Scope},
     injection::EntryObservation,
@@ -250,28 +254,28 @@ pub(super) async fn check(
     ctx: &FaultContext<'_>,
     entry: &JournalEntry,
     fault_object: &FaultObject,
-) -> Option<EntryObservation> {
-    let target = ctx.resolve(&fault_object.object).await.ok()?;
+) -> Result<Option<EntryObservation>, ApiFailure> {
+    let target = ctx.resolve(&fault_object.object).await?;
     let title = target.display_name();
     let exists = |object: &DynamicObject| {
         is_fault_object(ctx, fault_object, object) && object.meta().deletion_timestamp.is_none()
     };
-    let Some(object) = target.get().await.ok()?.filter(exists) else {
+    let Some(object) = target.get().await?.filter(exists) else {
         let message = format!("{title} was deleted by another client");
-        return Some(EntryObservation::Ended { by_client: true, message });
+        return Ok(Some(EntryObservation::Ended { by_client: true, message }));
     };
     // Controllers can change the spec of other kinds without ending the fault.
     if let Some(message) = network_policy::find_change(ctx, entry, &target, &object).await {
-        return Some(EntryObservation::Ended { by_client: true, message });
+        return Ok(Some(EntryObservation::Ended { by_client: true, message }));
     }
     let failure = ctx.plan.and_then(|plan| plan.failure_condition.as_ref());
-    check_failure_condition(failure, &title, &object, true).or_else(|| match evaluate_object(&title, &object) {
+    Ok(check_failure_condition(failure, &title, &object, true).or_else(|| match evaluate_object(&title, &object) {
         _ if workload_phase(&object) == Some("Succeeded") => {
             Some(EntryObservation::Ended { by_client: false, message: format!("{title} has finished") })
         }
         failed @ EntryObservation::Failed { .. } => Some(failed),
         _ => None,
-    })
+    }))
 }
 
 pub(super) async fn revert(ctx: &FaultContext<'_>, fault_object: &FaultObject) -> EntryObservation {

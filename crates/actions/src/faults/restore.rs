@@ -21,13 +21,16 @@ pub(super) async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Entr
 }
 
 /// Returns how the fault ended, or `None` while the object does not exist.
-pub(super) async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<EntryObservation> {
-    let object = ctx.resolve(&entry.target).await.ok()?.get().await.ok()??;
+pub(super) async fn check(
+    ctx: &FaultContext<'_>,
+    entry: &JournalEntry,
+) -> Result<Option<EntryObservation>, ApiFailure> {
+    let Some(object) = ctx.resolve(&entry.target).await?.get().await? else { return Ok(None) };
     // If an owner creates the object again, this counts as recovery, not as a revert by another client.
     let by_client = object.owner_references().is_empty();
     let message = format!("{} was created again", entry.target.title());
-    (uid(&object) != entry.target.uid && !is_created_by_injection(&object))
-        .then_some(EntryObservation::Ended { by_client, message })
+    let is_new = uid(&object) != entry.target.uid && !is_created_by_injection(&object);
+    Ok(is_new.then_some(EntryObservation::Ended { by_client, message }))
 }
 
 pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifest: &Value) -> EntryObservation {

@@ -63,7 +63,7 @@ impl InjectionMachine<'_> {
         self.emit_event(ObjectEventType::Warning, event::INJECTION_FAILED, message);
     }
 
-    /// Reports a fault that has ended early while its cluster was unreachable.
+    /// Reports a fault that has ended early while the operator could not check it.
     pub(super) fn report_late_check(&mut self) {
         if !["", reason::ABORTED].contains(&self.status.termination_reason.as_str()) {
             return;
@@ -142,10 +142,10 @@ impl InjectionMachine<'_> {
 
     /// Returns a phrase that says when a fault ended early, such as `before its deadline`.
     fn describe_early_end(&self) -> &'static str {
-        if self.was_interrupted_after_deadline() {
+        if self.observations.late_check.is_some() {
+            "while the operator could not check it, possibly before its deadline"
+        } else if self.was_interrupted_after_deadline() {
             "while the operator was down, possibly before its deadline"
-        } else if self.observations.late_check.is_some() {
-            "while its cluster was unreachable, possibly before its deadline"
         } else {
             "before its deadline"
         }
@@ -215,12 +215,12 @@ impl InjectionMachine<'_> {
         format!("; the time to recover is unknown, because {cause}")
     }
 
-    /// Returns whether fields or toxics were reverted late, for example because of a missing permission. Other reverts can take long
-    /// without an error, because they wait for deletions.
+    /// Returns whether fields, deletions or toxics were reverted late, for example because of a missing permission. Other reverts can
+    /// take long without an error, because they wait for deletions.
     fn was_revert_delayed(&self) -> bool {
         let Some(deadline) = self.status.deadline else { return false };
         self.status.journal.iter().any(|entry| {
-            matches!(entry.revert, RevertAction::Fields { .. } | RevertAction::Toxic(_))
+            matches!(entry.revert, RevertAction::Fields { .. } | RevertAction::Restore { .. } | RevertAction::Toxic(_))
                 && entry.reverted_at > Some(deadline + MAX_REVERT_DELAY)
         })
     }

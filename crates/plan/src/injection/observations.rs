@@ -168,7 +168,7 @@ pub struct InjectionObservations {
     pub entries: BTreeMap<usize, EntryObservation>,
     /// Whether this reconcile has performed [`InjectionEffect::CheckFault`] after the deadline or an abort. An active fault has no state in `entries`.
     pub has_checked_fault: bool,
-    /// Early end of the fault that this check found only when an unreachable cluster returned.
+    /// Early end of the fault that this check found only when it was repeated.
     pub late_check: Option<EntryObservation>,
     /// Whether this reconcile has performed [`InjectionEffect::CheckEffect`] after that check.
     pub has_checked_effect: bool,
