@@ -120,6 +120,7 @@ fn start_monitors(namespace: &str, count: usize, url: &str) -> Monitors {
         })
         .collect();
     let context = MonitorContext {
+        observed_until: [].into(),
         namespace: namespace.into(),
         account: account(namespace),
         started_at: Utc::now(),

@@ -58,32 +58,24 @@ pub(super) async fn manifest(ctx: &StepContext<'_>, step: &ResourceStep) -> Resu
     Ok((target, manifest))
 }
 
-/// Deletes the object of an earlier attempt that has the same name.
-async fn delete_previous_object(ctx: &StepContext<'_>, target: &ObjectClient) -> Result<(), StepResult> {
+/// Deletes the object of an earlier attempt that has the same name. Returns the result of the step if that object remains.
+async fn delete_previous_object(
+    ctx: &StepContext<'_>,
+    target: &ObjectClient,
+) -> Result<Option<StepResult>, ApiFailure> {
+    const HINT: &str = "remove metadata.name, so that each attempt generates a name";
     for _ in 0..DELETION_CHECKS.0 {
-        match target.get().await {
-            Ok(Some(object)) if object_owner(ctx, &object) == ObjectOwner::ThisRun => {
-                if !is_tracked(&object) {
-                    let message = format!(
-                        "{} already exists and has `deleteAfter: Never`; remove metadata.name, so that each attempt generates a name",
-                        target.display_name()
-                    );
-                    return Err(StepResult::failed(reason::ALREADY_EXISTS, message));
-                }
-                target.delete_by_uid(uid(&object), None).await.map_err(|failure| failed_request(&failure))?;
-            }
-            Ok(_) => return Ok(()),
-            Err(failure) => return Err(failed_request(&failure)),
+        let previous = target.get().await?.filter(|object| object_owner(ctx, object) == ObjectOwner::ThisRun);
+        let Some(object) = previous else { return Ok(None) };
+        if !is_tracked(&object) {
+            let message = format!("{} already exists and has `deleteAfter: Never`; {HINT}", target.display_name());
+            return Ok(Some(StepResult::failed(reason::ALREADY_EXISTS, message)));
         }
+        target.delete_by_uid(uid(&object), None).await?;
         tokio::time::sleep(DELETION_CHECKS.1).await;
     }
-    Err(StepResult::transient(
-        reason::ALREADY_EXISTS,
-        format!(
-            "{} of an earlier attempt is still being deleted; remove metadata.name, so that each attempt generates a name",
-            target.display_name()
-        ),
-    ))
+    let message = format!("{} of an earlier attempt is still being deleted; {HINT}", target.display_name());
+    Ok(Some(StepResult::transient(reason::ALREADY_EXISTS, message)))
 }
 
 /// Returns the attempt's object from its watch, or the state of the step if the object can't be read.
@@ -122,10 +114,12 @@ impl StepKind for ResourceStep {
             Ok(lease) => lease,
             Err(failure) => return retry_or_fail(&failure).await,
         };
-        if target.name != ctx.attempt_name()
-            && let Err(result) = delete_previous_object(ctx, &target).await
-        {
-            return StartedStep::finished(result);
+        if target.name != ctx.attempt_name() {
+            match delete_previous_object(ctx, &target).await {
+                Ok(None) => {}
+                Ok(Some(result)) => return StartedStep::finished(result),
+                Err(failure) => return retry_or_fail(&failure).await,
+            }
         }
         let is_ours = |object: &DynamicObject| object_owner(ctx, object) == ObjectOwner::ThisAttempt;
         match create::create_once(
@@ -243,5 +237,18 @@ mod tests {
                 with_step(json!({"resource": step}), serve, async |ctx| manifest(ctx, &parsed).await.ok()).await;
             assert_eq!(created.unwrap().1["metadata"]["ownerReferences"].is_array(), has_owner);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn step_starts_again_if_previous_object_cannot_be_read() {
+        let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}});
+        let serve = |_: &str, path: &str| match path {
+            "/api/v1" => Some(json!({"groupVersion": "v1", "resources": [
+                {"name": "configmaps", "singularName": "", "kind": "ConfigMap", "namespaced": true, "verbs": ["list", "watch"]}]})),
+            _ => path.ends_with("/a").then(|| json!({"kind": "Status", "status": "Failure", "code": 500})),
+        };
+        let step = json!({"resource": {"manifest": manifest, "successCondition": "true"}});
+        let started = with_step(step, serve, async |ctx| crate::steps::begin(ctx).await).await;
+        assert_eq!(started.observation, StepObservation::Absent);
     }
 }

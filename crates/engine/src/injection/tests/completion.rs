@@ -671,6 +671,7 @@ fn injection_whose_fault_remains_is_kept_after_ttl() {
     let entries = [(0, EntryObservation::Irreversible { message: "immutable".into() })].into();
     let status = world.decide(&InjectionObservations { entries, ..InjectionObservations::default() }).status;
     world.injection.status = Some(status);
-    world.settle_after(TimeDelta::hours(1));
-    assert!(!world.deleted);
+    world.now += TimeDelta::hours(1);
+    let effects = world.decide(&InjectionObservations::default()).effects;
+    assert_eq!(effects, [soak_plan::injection::InjectionEffect::RemoveFinalizer]);
 }
