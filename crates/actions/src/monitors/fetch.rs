@@ -52,12 +52,7 @@ impl Fetcher {
         let is_usage = matches!(plan.source, Source::PodUsage(_));
         let observed_until = ctx.observed_until.get(&plan.name).map_or(ctx.started_at, |at| *at);
         Self {
-            recent: pods::RecentPeriod::new(
-                ctx.started_at,
-                observed_until,
-                plan.sample_interval().as_chrono(),
-                clock::now(),
-            ),
+            recent: pods::RecentPeriod::new(ctx.started_at, observed_until, plan.sample_interval().as_chrono()),
             is_usage,
             ctx: ctx.clone(),
             cluster,

@@ -20,15 +20,10 @@ pub(super) struct RecentPeriod {
 }
 
 impl RecentPeriod {
-    /// Creates the period of a monitor that has reported all restarts until `observed_until`.
-    pub(super) fn new(
-        started_at: DateTime<Utc>,
-        observed_until: DateTime<Utc>,
-        interval: TimeDelta,
-        now: DateTime<Utc>,
-    ) -> Self {
+    /// Creates the period of a monitor whose latest evaluation was at `observed_until`.
+    pub(super) fn new(started_at: DateTime<Utc>, observed_until: DateTime<Utc>, interval: TimeDelta) -> Self {
         // Kubernetes truncates times to whole seconds.
-        let start = observed_until.min(now - RECENT_PERIOD).max(started_at - TimeDelta::seconds(1));
+        let start = (observed_until - RECENT_PERIOD).max(started_at - TimeDelta::seconds(1));
         Self { start, evaluated: None, interval }
     }
 
@@ -199,13 +194,13 @@ mod tests {
     #[test]
     fn recent_period_is_last_minute_of_run_and_includes_gap() {
         let at = |seconds| DateTime::UNIX_EPOCH + TimeDelta::seconds(seconds);
-        let new = |observed_until, now| RecentPeriod::new(at(0), at(observed_until), TimeDelta::seconds(60), at(now));
-        let mut period = new(0, 0);
+        let new = |observed_until| RecentPeriod::new(at(0), at(observed_until), TimeDelta::seconds(60));
+        let mut period = new(0);
         for (now, start) in [(0, -1), (50, -1), (100, 40), (300, 40), (305, 40), (315, 255)] {
             assert_eq!(period.advance(at(now)), at(start), "{now}");
         }
         period.record_failure();
         assert_eq!(period.advance(at(380)), at(255));
-        assert_eq!(new(100, 300).advance(at(300)), at(100), "the operator has restarted");
+        assert_eq!(new(100).advance(at(300)), at(40), "the operator has restarted");
     }
 }

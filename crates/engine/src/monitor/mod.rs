@@ -95,9 +95,11 @@ fn samples_until(
 /// Returns the time until which the status has the evaluations of each monitor.
 pub fn observed_until(status: &SoakRunStatus) -> BTreeMap<String, DateTime<Utc>> {
     let until = |monitor: &MonitorStatus| {
-        // The samples can end one interval before an alert was resolved.
         let alerts = status.alerts.iter().flat_map(|it| &it.items).filter(|alert| alert.monitor == monitor.name);
-        let latest = alerts.filter_map(|alert| alert.resolved_at).chain(monitor.series_end).max()?;
+        let failure = alerts.clone().find(|it| it.alert == reason::MONITOR_FAILED && it.resolved_at.is_none());
+        // The samples can end one interval before an alert was resolved.
+        let stored = alerts.filter_map(|alert| alert.resolved_at).chain(monitor.series_end).max();
+        let latest = failure.map(|alert| alert.since).or(stored)?;
         Some((monitor.name.clone(), latest))
     };
     status.monitors().iter().filter_map(until).collect()
@@ -141,11 +143,10 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     if status.termination.is_none() {
         measure_downtime(&mut alerts, context);
     }
-    let observations = context.observations;
-    for monitor in &plan.monitors {
-        if let Some(observation) = observations.monitors.get(&monitor.name) {
-            update_alerts(monitor, observation, &status.roles, &mut alerts, context);
-        }
+    let observations = &context.observations.monitors;
+    let observed = plan.monitors.iter().filter_map(|monitor| Some((monitor, observations.get(&monitor.name)?)));
+    for (monitor, observation) in observed.clone() {
+        update_alerts(monitor, observation, &status.roles, &mut alerts, context);
     }
     let aborting =
         alerts.items.iter().find(|alert| alert.state == AlertState::Firing && alert.policy == AlertPolicy::Abort);
@@ -153,6 +154,10 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
         && status.termination.is_none()
     {
         run::terminate(status, reason::ABORTED, &describe_alert(alert), context);
+    }
+    // An alert that has fired for an ended condition must be resolved before the next cycle starts.
+    for (monitor, observation) in observed.filter(|(_, it)| !it.ended_conditions.is_empty()) {
+        update_alerts(monitor, observation, &status.roles, &mut alerts, context);
     }
     update_summary(&mut alerts);
     status.alerts = Some(alerts);

@@ -134,6 +134,15 @@ fn condition_that_ends_before_status_is_written_fires_once() {
     }
 }
 
+#[test]
+fn failing_monitor_has_observed_nothing_since_its_failure() {
+    let mut world = world(json!({}));
+    world.evaluate(1, Some(1.0));
+    world.evaluate(2, None);
+    world.evaluate(100, None);
+    assert_eq!(observed_until(&world.status())["m"], at(2));
+}
+
 /// The watch of a cluster that hangs keeps a healthy object.
 #[test]
 fn cycle_waits_until_cluster_of_monitor_responds() {
