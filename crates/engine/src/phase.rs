@@ -446,9 +446,13 @@ pub(super) fn timeout_failure(message: &str, phase: Option<&PhaseStatus>, contex
     let blocker = phase.and_then(|phase| find_blocker(phase, context));
     let (cause, is_outage) = blocker.map_or_else(Default::default, |it| (format!("; {}", it.message), it.is_outage));
     // Right after a restart, the status still has steps that have finished long ago.
-    let restarted_at = context.observations.since.filter(|since| phase.is_some_and(|it| it.started_at < *since));
+    let restarted_at = context.resumed_at().filter(|since| phase.is_some_and(|it| it.started_at < *since));
     let was_down = restarted_at.is_some_and(|at| context.now < at + OBSERVATION_TIMEOUT) && !is_outage;
-    let cause = if was_down { "; the operator was down for a part of this time" } else { &cause };
+    let cause = if was_down {
+        "; the operator was down or could not reach its API server for a part of this time"
+    } else {
+        &cause
+    };
     Failure {
         reason: if is_outage { reason::CLUSTER_UNREACHABLE } else { reason::TIMEOUT }.into(),
         message: soak_api::text::cut(&format!("{message}{cause}"), soak_api::text::MESSAGE),
@@ -476,12 +480,30 @@ fn find_blocker(phase: &PhaseStatus, context: &Context<'_>) -> Option<Blocker> {
         phase.steps.iter().filter(|step| step.state.is_live() || is_waiting(step) && !step.state.is_final());
     // A phase doesn't wait for a background step that is ready.
     let (ready, awaited): (Vec<_>, Vec<_>) = unfinished.partition(|step| step.ready && step.state.is_live());
-    let awaited = awaited.into_iter().map(|step| describe(step, step::describe_unreachable_cluster(step, context)));
-    awaited.min_by_key(|blocker| blocker.is_outage).or_else(|| Some(describe(ready.first()?, None))).or_else(|| {
+    let awaited = awaited.into_iter().map(|step| {
+        find_late_result(step, context)
+            .unwrap_or_else(|| describe(step, step::describe_unreachable_cluster(step, context)))
+    });
+    let blocker = awaited
+        .min_by_key(|blocker| blocker.is_outage)
+        .or_else(|| phase.steps.iter().find_map(|it| find_late_result(it, context)));
+    blocker.or_else(|| Some(describe(ready.first()?, None))).or_else(|| {
         // The phase waits for its retry.
         let failure = phase.failure.as_ref()?;
         Some(Blocker { message: failure.message.clone(), is_outage: failure.reason == reason::CLUSTER_UNREACHABLE })
     })
+}
+
+/// Returns a blocker if a step has just finished, and an outage of its cluster may have delayed its result.
+fn find_late_result(step: &StepStatus, context: &Context<'_>) -> Option<Blocker> {
+    let name = step.cluster.as_deref()?;
+    let outage = context.observations.clusters.get(name)?.outage.as_ref()?;
+    // The timeout of a cycle is checked before the status has the result.
+    let mut observations = context.observations.steps.iter().filter(|(key, _)| key.step == step.name);
+    let is_late =
+        observations.any(|(_, it)| matches!(it, StepObservation::Finished(result) if result.finished_at.is_none()));
+    let message = format!("step {} finished after an outage of cluster {name}", step.name);
+    (is_late && step.started_at? < outage.end).then_some(Blocker { message, is_outage: true })
 }
 
 /// Returns the failure of a step with the name of the step in its message.

@@ -543,6 +543,30 @@ fn timeout_waits_for_slow_list() {
     }
 }
 
+#[test]
+fn outage_that_delays_result_is_cause_of_timeout() {
+    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "a"});
+    let step = json!({"name": "ready", "wait": {"cluster": "far", "objectRef": object, "successCondition": "true"}});
+    for (phase_timeout, cycle_timeout) in [("10s", "1h"), ("1h", "10s")] {
+        let mut world = World::new(json!({
+            "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}], "cycleTimeout": cycle_timeout,
+            "phases": [{"name": "work", "timeout": phase_timeout, "steps": [step]}],
+        }));
+        while world.status().current_section.is_none() {
+            world.reconcile_until_crash(1);
+        }
+        let (step, outage) = (world.live_step(), Some(world.now..world.now + TimeDelta::seconds(5)));
+        world.step_observations.insert(step.clone(), StepObservation::Running { since: None, message: String::new() });
+        world.clusters.insert("far".into(), ClusterObservation { outage, ..reachable() });
+        world.outdated_steps.push(step.clone());
+        world.advance_seconds(40);
+        world.outdated_steps.clear();
+        world.finish_step(step, StepResult::succeeded());
+        let message = world.run_for(HOUR).message;
+        assert!(message.contains(reason::CLUSTER_UNREACHABLE), "{message}");
+    }
+}
+
 fn behavior() -> impl Strategy<Value = Behavior> {
     prop_oneof![
         5 => Just(SUCCEEDS),

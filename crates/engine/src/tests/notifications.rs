@@ -172,7 +172,7 @@ fn remaining_fault_is_reported() {
     let mut stuck = world(spec);
     stuck.clusters.insert(String::new(), ClusterObservation::default());
     assert_eq!(stuck.run_for(HOUR).reason, reason::LEFT_BEHIND);
-    assert_eq!(kinds(&stuck), [FaultNotReverted, RunFinished]);
+    assert_eq!(kinds(&stuck), [FaultNotReverted, FaultNotReverted, RunFinished], "after the cycle and at the end");
     assert!(messages(&stuck)[0].contains("was not reverted in time"), "{:?}", messages(&stuck));
 }
 

@@ -119,7 +119,7 @@ fn timeout_during_downtime_does_not_blame_step() {
     world.now += TimeDelta::minutes(1);
     let observations = soak_plan::Observations { since: Some(world.now), ..world.observe() };
     let status = format!("{:?}", world.decide(&observations).status);
-    assert!(status.contains("within 30s; the operator was down for a part of this time"), "{status}");
+    assert!(status.contains("within 30s; the operator was down or could not reach"), "{status}");
 }
 
 #[test]
