@@ -5576,7 +5576,7 @@ spec:
                 - name
                 type: object
               ttlAfterFinished:
-                description: Time between the end of the run and its deletion. Its ConfigMaps are deleted too. If unset, the run is kept. A run of a schedule is also kept if it has succeeded in a comparison with a baseline, or has the reason `NoBaseline`.
+                description: Time between the end of the run and its deletion. Its ConfigMaps are deleted too. If unset, or if a fault remains, the run is kept. A run of a schedule is also kept if it has succeeded in a comparison with a baseline, or has the reason `NoBaseline`.
                 maxLength: 32
                 nullable: true
                 type: string

@@ -1259,7 +1259,7 @@ spec:
                 - message: 'either type or disabled: true is required'
                   rule: has(self.type) != (has(self.disabled) && self.disabled)
               ttlAfterFinished:
-                description: Time between the end of the injection and its deletion. If unset, the injection is kept.
+                description: Time between the end of the injection and its deletion. If unset, or if its fault remains, the injection is kept.
                 maxLength: 32
                 nullable: true
                 type: string
