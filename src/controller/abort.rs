@@ -25,7 +25,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Time that Helm needs to delete the operator. If a schedule created a run in this time, the run would never finish.
 const DELETION: TimeDelta = TimeDelta::seconds(15);
 
-/// Time without active runs and injections that must follow an abort. A pipeline can create its next run when the previous one has ended.
+/// Time for which no run or injection must be active. A pipeline can create its next run when the previous one has ended.
 const QUIET_TIME: Duration = Duration::from_secs(15);
 
 /// Run, injection or schedule. Users write the other fields, which can be large, invalid or deeply nested. The metadata has no managed
@@ -103,7 +103,7 @@ pub struct Unfinished {
 /// Returns the remaining objects if they don't finish within `timeout`.
 pub async fn abort_all(client: &Client, namespace: Option<&str>, timeout: Duration) -> Result<(), Unfinished> {
     let deadline = Instant::now() + timeout;
-    let mut quiet_at = Instant::now();
+    let mut quiet_at = Instant::now() + QUIET_TIME;
     loop {
         let mut remaining = Vec::new();
         // Runs come first, because they create injections.

@@ -5,12 +5,12 @@ operator don't share a lease, so both would execute steps.
 
 `helm template` skips this check, because `lookup` returns nothing without a cluster.
 */}}
-{{- $deployed := dict }}
+{{- $name := include "soak-operator.fullname" . }}
+{{- $deployed := lookup "apps/v1" "Deployment" .Release.Namespace $name }}
 {{- range (lookup "apps/v1" "Deployment" .Release.Namespace "").items }}
 {{- $labels := default (dict) .metadata.labels }}
-{{- $isOfRelease := and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (eq (get $labels "app.kubernetes.io/part-of") "soak-operator") }}
-{{- if or $isOfRelease (eq .metadata.name (include "soak-operator.fullname" $)) }}
-{{- $deployed = . }}
+{{- if and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (eq (get $labels "app.kubernetes.io/part-of") "soak-operator") }}
+{{- $deployed = default . $deployed }}
 {{- end }}
 {{- end }}
 {{- with $deployed }}
@@ -22,7 +22,9 @@ operator don't share a lease, so both would execute steps.
 {{- end }}
 {{- $watched := default "" $before.SOAK_WATCH_NAMESPACE }}
 {{- $change := "" }}
-{{- if ne $watched $.Values.watchNamespace }}
+{{- if ne .metadata.name $name }}
+{{- $change = "nameOverride and fullnameOverride can't change" }}
+{{- else if ne $watched $.Values.watchNamespace }}
 {{- $change = "watchNamespace can't change" }}
 {{- else if and $.Values.leaderElection.enabled (eq (toString $before.SOAK_LEADER_ELECT) "false") }}
 {{- $change = "leaderElection.enabled can't change to true" }}
