@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     task::JoinHandle,
-    time::{Instant, MissedTickBehavior, interval, sleep_until},
+    time::{Instant, MissedTickBehavior, interval, sleep, sleep_until},
 };
 
 use fetch::Fetcher;
@@ -204,16 +204,21 @@ async fn run_monitor(
     let mut next_evaluation = Instant::now();
     let mut is_requested = false;
     let (mut is_sample_due, mut waiting_since) = (false, None);
+    let mut started_at = clock::now();
     loop {
+        // The run requests an evaluation at this time, unless it can't write its status.
+        let firing_at = observation.lock().as_ref().and_then(|it| it.next_firing_time(started_at));
         is_sample_due |= tokio::select! {
             Ok(()) = requests.changed() => {
                 is_requested = true;
                 false
             }
             _ = ticks.tick() => true,
+            () = sleep(firing_at.map_or(Duration::MAX, |at| clock::until(at) + CHANGE_DELAY)) => false,
             () = async { sleep_until(next_evaluation).await; fetcher.wait_for_change().await } => false,
         };
-        let (started_at, was_interrupted) = (clock::now(), fetcher.is_interrupted());
+        started_at = clock::now();
+        let was_interrupted = fetcher.is_interrupted();
         let evaluation = fair::run_for_namespace(ctx.namespace.clone(), evaluate(&plan, &ctx, &mut fetcher));
         let evaluation = AssertUnwindSafe(evaluation).catch_unwind().await;
         let evaluation = evaluation

@@ -230,6 +230,13 @@ fn update_alerts(
         if index != monitor_failed && !observation.is_known(index, &alert.subject) {
             continue;
         }
+        // The condition can have ended long before the status could be written. With `for`, a later and shorter one may be missing here.
+        if let Some((_, ended)) = observation.ended_conditions.get(&index).filter(|(it, _)| *it == alert.subject)
+            && alert.fired_at.is_some_and(|at| at == context.now || monitor.rules[index].hold_duration.is_zero())
+            && alert.since <= ended.until
+        {
+            alert.clear_since.get_or_insert(ended.until);
+        }
         update_alert(alert, &monitor.rules[index], condition.as_ref(), observation.watched_since, alerts, context);
         if let Some(end) = alert.resolved_at.filter(|_| index == monitor_failed) {
             let milliseconds = failed_milliseconds(alerts, alert.since, end);

@@ -188,7 +188,7 @@ pub fn to_sample(number: f64) -> Option<f64> {
 pub struct ActiveCondition {
     /// Time at which this process first observed it.
     pub since: DateTime<Utc>,
-    /// Time of the latest evaluation in which the condition was true.
+    /// Time of the latest evaluation in which the condition was true, or of the one in which it ended.
     pub until: DateTime<Utc>,
     pub cause: String,
 }
@@ -304,6 +304,14 @@ impl MonitorObservation {
         }
     }
 
+    /// Returns the first time after `after` at which a condition will have been true for long enough to fire.
+    pub fn next_firing_time(&self, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        let times = self.active_conditions.iter().filter_map(|((rule, _), condition)| {
+            Some(condition.since + *self.hold_durations.get(*rule)?).filter(|at| *at > after.max(condition.until))
+        });
+        times.min()
+    }
+
     /// Returns whether the last evaluation has determined the condition of a rule for a subject.
     pub fn is_known(&self, rule: usize, subject: &str) -> bool {
         self.failed_conditions.as_ref().is_some_and(|failed| !failed.contains(&(rule, subject.to_owned())))
@@ -390,7 +398,7 @@ impl MonitorObservation {
         for (key, condition) in std::mem::replace(&mut self.active_conditions, active_conditions) {
             let fires = self.hold_durations.get(key.0).is_some_and(|hold| condition.until - condition.since >= *hold);
             if fires && !self.active_conditions.contains_key(&key) {
-                self.ended_conditions.insert(key.0, (key.1, condition));
+                self.ended_conditions.insert(key.0, (key.1, ActiveCondition { until: now, ..condition }));
             }
         }
         self.failed_conditions = Some(failed_conditions);

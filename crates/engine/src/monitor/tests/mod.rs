@@ -143,6 +143,19 @@ fn failing_monitor_has_observed_nothing_since_its_failure() {
     assert_eq!(observed_until(&world.status())["m"], at(2));
 }
 
+#[test]
+fn late_alert_keeps_firing_only_after_end_of_its_condition() {
+    let mut world = world(json!({"for": "5s", "keepFiringFor": "5s"}));
+    world.evaluate(1, Some(1.0));
+    for (seconds, value, firing_at) in [(2, 11.0, Some(at(7))), (7, 11.0, None), (8, 1.0, None)] {
+        let result = evaluate(&world.plan().monitors[0], &Scope::new(), vec![subject("x=1", value)]);
+        world.monitors.get_mut("m").unwrap().update(at(seconds), result, true);
+        assert_eq!(world.monitors["m"].next_firing_time(at(seconds)), firing_at);
+    }
+    world.evaluate(30, Some(1.0));
+    assert_eq!(world.alerts(), [("High", Resolved)]);
+}
+
 /// The watch of a cluster that hangs keeps a healthy object.
 #[test]
 fn cycle_waits_until_cluster_of_monitor_responds() {
