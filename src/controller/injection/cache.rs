@@ -1,7 +1,7 @@
 //! Cache of observations about injections between two reconciles. After a restart, the operator collects them again.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashMap,
     sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant},
 };
@@ -40,10 +40,6 @@ struct Inner {
     writes_pending_until: HashMap<usize, Instant>,
     /// Whether a revert may already have patched the target, by the index of the journal entry.
     patched: HashMap<usize, Arc<AtomicBool>>,
-    /// Indexes of the journal entries whose last check could not reach their cluster.
-    missed_checks: HashSet<usize>,
-    /// Early end of the fault that the repetition of such a check has found.
-    late_check: Option<EntryObservation>,
     health: Option<RecoveryWatch>,
     /// Latest time at which the operator had no credentials to check the recovery.
     interrupted_at: Option<DateTime<Utc>>,
@@ -193,40 +189,7 @@ impl InjectionCache {
         self.inner.lock().patched.entry(index).or_insert_with(|| Arc::new(is_resumed.into())).clone()
     }
 
-    /// Records that the last check of a journal entry had no result.
-    pub(super) fn record_missed_check(&self, index: usize) {
-        self.inner.lock().missed_checks.insert(index);
-    }
-
-    /// Executes `check` if the last check of a journal entry was missed. Call this before the revert, which hides whether the fault
-    /// still existed. Returns the failure if the revert must wait for another check.
-    pub(super) async fn repeat_missed_check(
-        &self,
-        index: usize,
-        check: impl Future<Output = Option<EntryObservation>>,
-    ) -> Option<EntryObservation> {
-        if !self.inner.lock().missed_checks.remove(&index) {
-            return None;
-        }
-        match check.await? {
-            failure @ EntryObservation::Retrying { .. } => {
-                self.record_missed_check(index);
-                self.record_interruption();
-                return Some(failure);
-            }
-            end @ (EntryObservation::Ended { by_client: true, .. } | EntryObservation::Failed { .. }) => {
-                self.inner.lock().late_check = Some(end.shorten());
-            }
-            _ => {}
-        }
-        None
-    }
-
-    pub(super) fn late_check(&self) -> Option<EntryObservation> {
-        self.inner.lock().late_check.clone()
-    }
-
-    /// Records that the operator can't check the fault or the recovery now.
+    /// Records that a request has failed that the injection needs.
     pub(super) fn record_interruption(&self) {
         self.inner.lock().interrupted_at = Some(clock::now());
     }
@@ -609,17 +572,5 @@ mod tests {
         }
         assert!(next(Duration::from_millis(300)) <= Duration::from_millis(375), "the last check is at the deadline");
         assert!(next(Duration::ZERO) > LOST_WRITE_CHECK_INTERVAL, "the normal backoff applies after the deadline");
-    }
-
-    #[tokio::test]
-    async fn missed_check_is_repeated_until_it_has_result() {
-        let cache = InjectionCache::default();
-        let failure = Some(EntryObservation::Retrying { message: "forbidden".into() });
-        let end = Some(EntryObservation::Ended { by_client: true, message: String::new() });
-        cache.record_missed_check(0);
-        for (result, delays_revert) in [(&failure, true), (&failure, true), (&end, false), (&failure, false)] {
-            assert_eq!(cache.repeat_missed_check(0, async { result.clone() }).await.is_some(), delays_revert);
-        }
-        assert_eq!(cache.late_check(), end);
     }
 }

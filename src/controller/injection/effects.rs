@@ -1,7 +1,7 @@
 //! Performs the effects of an injection during its reconcile.
 
 use std::{
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
@@ -39,8 +39,8 @@ const TERMINATION_CHECK_TIME: Duration = Duration::from_secs(10);
 /// Maximum duration of the last checks of a fault and of its effect. They delay the revert.
 const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Maximum duration of a check that replaces a missed last check.
-const REPEATED_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+/// Observation of a check that has no response.
+const MISSED_CHECK: EntryObservation = EntryObservation::Retrying { message: String::new() };
 
 /// Time that the operator usually needs after startup to read the kill switch.
 const STARTUP_TIME: Duration = Duration::from_secs(10);
@@ -81,6 +81,12 @@ pub(super) fn task_names(effects: &[InjectionEffect]) -> Vec<String> {
         _ => None,
     };
     effects.iter().filter_map(name).collect()
+}
+
+/// Returns how the fault of a journal entry has ended, if it has. Only the last check returns its failure.
+async fn check_fault(context: &FaultContext<'_>, entry: &JournalEntry, is_last: bool) -> Option<EntryObservation> {
+    let result = timeout(faults::check_timeout(context.deadline), faults::check(context, entry)).await;
+    result.unwrap_or(Some(MISSED_CHECK)).filter(|it| is_last || !matches!(it, EntryObservation::Retrying { .. }))
 }
 
 /// Returns the cached injections without their specs.
@@ -130,6 +136,9 @@ impl InjectionReconciler<'_> {
                         matches!(found, TargetSearch::NotYet { .. } | TargetSearch::NoMatch { .. }),
                         None,
                     );
+                    if matches!(&found, TargetSearch::NotYet { reason, .. } if reason == reason::SERVER_UNAVAILABLE) {
+                        self.cache.record_interruption();
+                    }
                     observations.search = Some(found);
                     result = PerformResult::Changed;
                 }
@@ -191,35 +200,22 @@ impl InjectionReconciler<'_> {
         Ok(result)
     }
 
-    /// Returns how the fault of a journal entry has ended, if it has. The revert repeats a last check that has no result.
-    async fn check(
-        &self,
-        context: &FaultContext<'_>,
-        index: usize,
-        entry: &JournalEntry,
-        is_last: bool,
-    ) -> Option<EntryObservation> {
-        match timeout(faults::check_timeout(context.deadline), faults::check(context, entry)).await {
-            Err(_) | Ok(Some(EntryObservation::Retrying { .. })) => {
-                if is_last {
-                    self.cache.record_missed_check(index);
-                }
-                None
+    /// Reverts the fault of a journal entry, or performs the check that must precede the revert.
+    async fn revert(&self, context: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
+        let observation = if entry.needs_check {
+            match Box::pin(faults::check(context, entry)).await {
+                Some(failure @ EntryObservation::Retrying { .. }) => failure,
+                end => EntryObservation::Checked(end.map(Box::new)),
             }
-            Ok(end) => end,
+        } else if let Some(waiting) = self.wait_for_owner(entry) {
+            return waiting;
+        } else {
+            faults::revert(context, entry).await
+        };
+        if context.has_failed_request.load(Ordering::Relaxed) {
+            self.cache.record_interruption();
         }
-    }
-
-    /// Reverts the fault of a journal entry.
-    async fn revert(&self, context: &FaultContext<'_>, index: usize, entry: &JournalEntry) -> EntryObservation {
-        let check = async { timeout(REPEATED_CHECK_TIMEOUT, Box::pin(faults::check(context, entry))).await.ok()? };
-        if let Some(failure) = self.cache.repeat_missed_check(index, check).await {
-            return self.classify_failure(failure);
-        }
-        match self.wait_for_owner(entry) {
-            Some(waiting) => waiting,
-            None => self.classify_failure(faults::revert(context, entry).await),
-        }
+        self.classify_failure(observation)
     }
 
     /// Injects, checks or reverts the faults of journal entries concurrently. Returns whether there are new observations.
@@ -266,7 +262,7 @@ impl InjectionReconciler<'_> {
             with_target_memory(async move {
                 let Some(cluster) = cluster else {
                     if task == Task::Check && has_checked_fault {
-                        self.cache.record_missed_check(index);
+                        return (index, task, Some(MISSED_CHECK), None);
                     }
                     return (index, task, missing_cluster.filter(|_| task != Task::Check), None);
                 };
@@ -293,9 +289,9 @@ impl InjectionReconciler<'_> {
                             .then(|| Instant::now() + TERMINATION_CHECK_TIME);
                         (index, task, Some(outcome), check_until)
                     }
-                    Task::Check => (index, task, self.check(&context, index, entry, has_checked_fault).await, None),
+                    Task::Check => (index, task, check_fault(&context, entry, has_checked_fault).await, None),
                     Task::Revert => {
-                        let outcome = self.revert(&context, index, entry).await;
+                        let outcome = self.revert(&context, entry).await;
                         // The engine soon decides whether the fault has ended.
                         let check_until = matches!(outcome, EntryObservation::Ended { .. })
                             .then(|| Instant::now() + TERMINATION_CHECK_TIME);
@@ -352,6 +348,7 @@ impl InjectionReconciler<'_> {
             deadline: None,
             pending_until: None,
             has_patched: Arc::default(),
+            has_failed_request: Arc::default(),
         }
     }
 

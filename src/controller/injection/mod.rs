@@ -264,7 +264,6 @@ impl InjectionReconciler<'_> {
             let now = clock::now().trunc_subsecs(3);
             let started_at = Some(now - self.ctx.started_at.elapsed());
             observations.interrupted_at = started_at.max(pods.interrupted_at()).max(self.cache.interrupted_at());
-            observations.late_check = self.cache.late_check();
             let InjectionDecision { status, effects, wake_at } =
                 injection::decide(plan.as_ref(), &self.injection, &observations, now);
             self.cache.retain_tasks(&effects::task_names(&effects));

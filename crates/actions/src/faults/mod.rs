@@ -28,7 +28,7 @@ mod stress;
 mod toxic;
 mod toxiproxy;
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use chrono::{DateTime, Utc};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
@@ -293,6 +293,7 @@ pub(crate) async fn revert_failure(
             message: format!("the target is deleted with namespace {}", target.namespace),
         };
     }
+    ctx.has_failed_request.fetch_or(failure.class != Class::Conflict, Ordering::Relaxed);
     EntryObservation::Retrying { message: failure.message.clone() }
 }
 
@@ -410,6 +411,7 @@ mod tests {
             deadline: None,
             pending_until: None,
             has_patched: Arc::default(),
+            has_failed_request: Arc::default(),
         };
         act(&ctx).await
     }

@@ -65,16 +65,20 @@ impl InjectionMachine<'_> {
 
     /// Reports a fault that has ended early while the operator could not check it.
     pub(super) fn report_late_check(&mut self) {
-        if !["", reason::ABORTED].contains(&self.status.termination_reason.as_str()) {
-            return;
-        }
-        match &self.observations.late_check {
-            Some(EntryObservation::Failed { reason, message }) => self.start_reverting(reason, Some(message)),
-            Some(EntryObservation::Ended { message, .. }) => {
-                self.report_early_end(message);
-                self.start_reverting(reason::TARGET_MODIFIED, None);
+        for (index, observation) in &self.observations.entries {
+            let (EntryObservation::Checked(end), Some(entry)) = (observation, self.status.journal.get_mut(*index))
+            else {
+                continue;
+            };
+            entry.needs_check = false;
+            match end.as_deref().filter(|_| ["", reason::ABORTED].contains(&self.status.termination_reason.as_str())) {
+                Some(EntryObservation::Failed { reason, message }) => self.start_reverting(reason, Some(message)),
+                Some(EntryObservation::Ended { by_client: true, message }) => {
+                    self.start_reverting(reason::TARGET_MODIFIED, None);
+                    self.report_early_end(message);
+                }
+                _ => {}
             }
-            _ => {}
         }
     }
 
@@ -142,10 +146,9 @@ impl InjectionMachine<'_> {
 
     /// Returns a phrase that says when a fault ended early, such as `before its deadline`.
     fn describe_early_end(&self) -> &'static str {
-        if self.observations.late_check.is_some() {
+        let is_late = self.status.deadline.is_some_and(|at| self.status.revert_started_at > Some(at + MAX_CHECK_GAP));
+        if is_late || self.was_interrupted_after_deadline() {
             "while the operator could not check it, possibly before its deadline"
-        } else if self.was_interrupted_after_deadline() {
-            "while the operator was down, possibly before its deadline"
         } else {
             "before its deadline"
         }
@@ -203,7 +206,7 @@ impl InjectionMachine<'_> {
         let cause = match &self.observations.overlapping_injection {
             Some(other) => format!("{other} affected the same target"),
             None if self.has_missed_recovery() || self.has_missed_start_or_end() => {
-                "the operator was down or could not reach the API server".into()
+                "the operator was down or its requests failed".into()
             }
             None if self.was_revert_delayed() => "the operator could not revert the fault in time".into(),
             None if self.has_recovered_before_effect() => {

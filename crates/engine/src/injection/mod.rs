@@ -410,6 +410,10 @@ impl InjectionMachine<'_> {
         if self.is_aborted() && !is_urgent && self.is_ended_by_revert() && !self.observations.has_checked_fault {
             return self.check_fault();
         }
+        for (index, entry) in self.status.journal.iter_mut().enumerate() {
+            let has_failed = matches!(self.observations.entries.get(&index), Some(EntryObservation::Retrying { .. }));
+            entry.needs_check = has_failed && self.observations.has_checked_fault;
+        }
         for observation in self.observations.entries.values() {
             if let EntryObservation::Failed { reason, message } = observation {
                 return self.start_reverting(reason, Some(message));

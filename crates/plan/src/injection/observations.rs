@@ -61,6 +61,8 @@ pub enum EntryObservation {
         by_client: bool,
         message: String,
     },
+    /// Result of the check that [`JournalEntry::needs_check`] requires: how the fault has ended, if it has.
+    Checked(Option<Box<Self>>),
     /// The fault was not injected, and never will be.
     NotInjected {
         reason: String,
@@ -119,6 +121,7 @@ impl EntryObservation {
             Self::Created { uid, state } => {
                 return Self::Created { uid: uid.clone(), state: Box::new(state.as_ref().clone().shorten()) };
             }
+            Self::Checked(end) => return Self::Checked(end.take().map(|end| Box::new(end.shorten()))),
             Self::HelperExited { .. } => return self,
             Self::Injected { message, .. }
             | Self::Terminating { message, .. }
@@ -168,8 +171,6 @@ pub struct InjectionObservations {
     pub entries: BTreeMap<usize, EntryObservation>,
     /// Whether this reconcile has performed [`InjectionEffect::CheckFault`] after the deadline or an abort. An active fault has no state in `entries`.
     pub has_checked_fault: bool,
-    /// Early end of the fault that this check found only when it was repeated.
-    pub late_check: Option<EntryObservation>,
     /// Whether this reconcile has performed [`InjectionEffect::CheckEffect`] after that check.
     pub has_checked_effect: bool,
     /// Time at which the condition in `spec.effect` was true.

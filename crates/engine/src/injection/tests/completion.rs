@@ -443,7 +443,7 @@ fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
         assert_eq!(world.decide(&observations).status.termination_reason, reason::TARGET_MODIFIED);
     }
     let message = world.decide(&observations).status.message;
-    assert!(message.starts_with("The fault ended while the operator was down, possibly"), "{message}");
+    assert!(message.starts_with("The fault ended while the operator could not check it, possibly"), "{message}");
 }
 
 #[test]
@@ -458,10 +458,22 @@ fn fault_that_ends_while_its_cluster_is_unreachable_is_not_complete() {
     ] {
         let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
         world.injection.spec.abort = abort;
-        start_revert(&mut world);
-        let entries = [(0, EntryObservation::Reverted { message: String::new() })].into();
-        let observations = InjectionObservations { entries, late_check, ..InjectionObservations::default() };
-        assert_eq!(world.decide(&observations).status.reason, expected);
+        world.now += TimeDelta::seconds(10);
+        // Each decision has only the status of the previous one, as after a restart.
+        for (observation, is_last_check) in [
+            (EntryObservation::Retrying { message: String::new() }, true),
+            (EntryObservation::Checked(late_check.map(Box::new)), false),
+            (EntryObservation::Reverted { message: String::new() }, false),
+        ] {
+            let observations = InjectionObservations {
+                entries: [(0, observation)].into(),
+                has_checked_fault: is_last_check,
+                ..InjectionObservations::default()
+            };
+            world.injection.status = Some(world.decide(&observations).status);
+            assert_eq!(world.status().journal[0].needs_check, is_last_check);
+        }
+        assert_eq!(world.status().reason, expected);
     }
 }
 
