@@ -107,6 +107,12 @@ pub(super) fn advance(
     let before = section.evaluates_expressions.then(|| phase.steps.clone());
     for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps) {
         let (input, was_live) = (section.step_input(plan, step_plan, phase.failure.as_ref()), status.state.is_live());
+        phase.had_outage |= match context.observations.steps.get(&attempt_key(plan, status, &section.key)) {
+            Some(StepObservation::Finished(result)) => result.had_outage,
+            // A request has failed, so the step must start again.
+            Some(StepObservation::Absent) => status.state == StepState::Active && !step_plan.action.is_internal(),
+            _ => false,
+        };
         step::observe(&input, status, context);
         if was_live && status.state == StepState::Succeeded {
             objects::mark_deleted(&input, status, tracked, context);
@@ -476,6 +482,9 @@ fn find_blocker(phase: &PhaseStatus, context: &Context<'_>) -> Option<Blocker> {
         let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
         Blocker { message: format!("step {} was still {state}{detail}", step.name), is_outage: outage.is_some() }
     };
+    if let Some(step) = phase.steps.iter().find(|step| step.lost_attempts > 0 && step.state == StepState::Waiting) {
+        return Some(Blocker { message: format!("the operator could not start step {}", step.name), is_outage: true });
+    }
     let unfinished =
         phase.steps.iter().filter(|step| step.state.is_live() || is_waiting(step) && !step.state.is_final());
     // A phase doesn't wait for a background step that is ready.

@@ -182,7 +182,7 @@ fn describe_last_status(step: &StepStatus) -> String {
     if step.message.is_empty() { String::new() } else { format!("; last status: {}", step.message) }
 }
 
-/// Returns whether the watch of a running step has not caught up.
+/// Returns whether the operator doesn't know the current state of a running step.
 pub(super) fn is_outdated(step: &StepStatus, context: &Context<'_>) -> bool {
     context.observations.outdated_steps.iter().any(|key| key.step == step.name && key.attempt == step.attempt)
 }
@@ -440,7 +440,7 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
 fn fail_with_unknown_result(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Context<'_>) {
     step.reason = reason::RESULT_UNKNOWN.into();
     step.message =
-        "the operator restarted or lost the connection before it received the result; the request may have succeeded, \
+        "the result is lost, because the operator restarted, lost the connection or got a server error; the request may have succeeded, \
          so only `retry` repeats it"
             .into();
     step.transient = Some(false);
@@ -506,7 +506,8 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
 
 /// Ends an attempt with its observed result.
 fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResult, context: &mut Context<'_>) {
-    let StepResult { failure, outputs, exit_code, running_at, finished_at, pod, node, skipped: _ } = result;
+    let StepResult { failure, outputs, exit_code, running_at, finished_at, pod, node, skipped: _, had_outage: _ } =
+        result;
     step.running_at = step.running_at.or(running_at);
     step.finished_at = Some(
         finished_at

@@ -41,6 +41,8 @@ pub struct StepResult {
     pub node: Option<String>,
     /// Reason and message if the step had nothing to do. It counts as skipped unless it failed.
     pub skipped: Option<Box<(String, String)>>,
+    /// Whether downtime or failed requests of the operator may have delayed the step.
+    pub had_outage: bool,
 }
 
 impl StepResult {
@@ -210,7 +212,7 @@ pub struct Observations {
     pub spec_changed: bool,
     /// Steps that are running. A missing step counts as [`StepObservation::Unknown`].
     pub steps: BTreeMap<StepKey, StepObservation>,
-    /// Steps whose watch has not caught up after its start or after a failure.
+    /// Steps whose state is not known yet, because a watch has not caught up or a create request has failed.
     pub outdated_steps: Vec<StepKey>,
     /// Result of [`Effect::Validate`](super::Effect::Validate) for this run attempt.
     pub validation: Option<Validation>,

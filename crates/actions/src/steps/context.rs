@@ -192,9 +192,9 @@ impl StepHandle {
         self.lease.as_ref().is_none_or(Lease::is_alive)
     }
 
-    /// See [`Lease::is_outdated`].
+    /// Returns whether the watch has not caught up, or the object of a failed create request has not appeared.
     pub fn is_outdated(&self) -> bool {
-        self.lease.as_ref().is_some_and(Lease::is_outdated)
+        self.lease.as_ref().is_some_and(Lease::is_outdated) || self.pending_until.is_some() && !self.existed()
     }
 
     /// Records that the attempt's object exists.

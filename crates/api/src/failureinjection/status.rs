@@ -340,6 +340,9 @@ pub struct FailureInjectionStatus {
     /// Time between the start of the fault and the recovery, such as `3.2s`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub time_to_recover: String,
+    /// Whether downtime or failed requests of the operator may have delayed the injection. Set when the injection finishes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub had_outage: bool,
     /// Machine-readable reason why the fault was reverted before the end of its duration, such as `Aborted`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub termination_reason: String,
@@ -373,6 +376,7 @@ impl Default for FailureInjectionStatus {
             finished_at: None,
             time_to_recover_seconds: None,
             time_to_recover: String::new(),
+            had_outage: false,
             termination_reason: String::new(),
             failure_message: String::new(),
         }

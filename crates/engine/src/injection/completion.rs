@@ -267,6 +267,10 @@ impl InjectionMachine<'_> {
 
     /// Sets the final phase of the injection.
     pub(super) fn finish(&mut self, phase: InjectionPhase, reason: &str, message: &str) {
+        let created_at = self.injection.metadata.creation_timestamp.as_ref();
+        let created_at = created_at.and_then(|at| DateTime::from_timestamp(at.0.as_second(), 0));
+        let was_interrupted = created_at.is_some_and(|at| self.observations.interrupted_at > Some(at + MAX_CHECK_GAP));
+        self.status.had_outage = was_interrupted || self.was_revert_delayed();
         self.status.phase = phase;
         self.set_message(reason, message);
         if phase == InjectionPhase::Failed && self.status.failure_message.is_empty() {

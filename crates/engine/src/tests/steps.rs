@@ -702,3 +702,16 @@ fn job_that_exceeded_its_timeout_during_downtime_fails() {
     let message = world.run_for(HOUR).message;
     assert!(message.contains("ran for 23 s, longer than its timeout of 15s"), "{message}");
 }
+
+#[test]
+fn failed_requests_make_duration_of_phase_unknown() {
+    let finished = |had_outage| StepObservation::Finished(StepResult { had_outage, ..StepResult::succeeded() });
+    for (observation, expected) in [(StepObservation::Absent, true), (finished(true), true), (finished(false), false)] {
+        let mut world = World::new(spec_with_steps(json!([{"name": "fault", "inject": {"template": {}}}])));
+        while world.status().current_section.is_none() {
+            world.reconcile_until_crash(1);
+        }
+        world.step_observations.insert(world.live_step(), observation);
+        assert_eq!(world.next_decision().status.current_section.unwrap().phases[0].had_outage, expected);
+    }
+}

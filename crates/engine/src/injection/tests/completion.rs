@@ -486,6 +486,7 @@ fn blocked_revert_does_not_count_as_time_to_recover() {
         let entries = [(0, EntryObservation::Reverted { message: String::new() })].into();
         let status = world.decide(&InjectionObservations { entries, ..InjectionObservations::default() }).status;
         assert_eq!(status.time_to_recover_seconds.is_some(), is_measured, "{}", status.message);
+        assert_eq!(status.had_outage, !is_measured);
     }
 }
 
