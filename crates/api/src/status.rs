@@ -33,6 +33,8 @@ pub const MAX_STEPS: usize = 256;
 pub const MAX_METRICS: usize = 48;
 /// Maximum number of objects that a run tracks at the same time.
 pub const MAX_TRACKED_OBJECTS: usize = 64;
+/// Maximum number of injections that a run keeps because their faults remain.
+pub const MAX_UNREVERTED_INJECTIONS: usize = 5;
 /// Number of recent cycles in the status.
 pub const RECENT_CYCLES: usize = 10;
 
@@ -169,6 +171,13 @@ pub struct TrackedObject {
     /// Whether a `delete` step has deleted the object. The operator still tracks it, because a client can restore it from a backup.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub deleted_by_step: bool,
+}
+
+impl TrackedObject {
+    /// Returns whether the object is a `FailureInjection`.
+    pub fn is_injection(&self) -> bool {
+        self.kind == "FailureInjection" && self.api_version.starts_with(crate::names::GROUP)
+    }
 }
 
 /// Number of cycles by outcome.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
 
-use super::{Context, monitor, objects, verdict};
+use super::{Context, monitor, verdict};
 use soak_api::{
     monitor::Severity,
     names::{event, reason},
@@ -212,7 +212,7 @@ fn abandoned_injections(
         let is_same_deletion = |other: &TrackedObject| {
             object_key(other) == object_key(object) && other.deletion_requested_at == object.deletion_requested_at
         };
-        objects::is_injection(object)
+        object.is_injection()
             && object.deletion_requested_at.is_some()
             && !observations.deleted_objects.contains(&object_key(object))
             && !status.tracked_objects.iter().any(is_same_deletion)

@@ -5,8 +5,11 @@ use serde_json::{Value, json};
 
 use super::{Context, step::StepInput};
 use soak_api::{
-    names::{self, event, reason},
-    status::{ClusterStatus, MAX_TRACKED_OBJECTS, RunPhase, SectionKind, SoakRunStatus, StepStatus, TrackedObject},
+    names::{event, reason},
+    status::{
+        ClusterStatus, MAX_TRACKED_OBJECTS, MAX_UNREVERTED_INJECTIONS, RunPhase, SectionKind, SoakRunStatus,
+        StepStatus, TrackedObject,
+    },
     step::{Action, CreatedObject, DeleteAfter},
     text,
 };
@@ -28,8 +31,6 @@ const UNREACHABLE_TIMEOUT: TimeDelta = TimeDelta::minutes(15);
 const POD_DELETION_TIMEOUT: TimeDelta = TimeDelta::minutes(10);
 /// Maximum number of pods whose deletion one decision requests. The API server of a tenant can report thousands.
 const MAX_POD_DELETIONS: usize = 256;
-/// Maximum number of injections that a run keeps because their faults remain.
-const MAX_UNREVERTED_INJECTIONS: usize = 5;
 /// Maximum length of the API version, kind, namespace and name of a tracked object together, as JSON.
 const MAX_REFERENCE_BYTES: usize = 1_024;
 
@@ -40,11 +41,7 @@ pub(super) fn delete_tracked(scopes: &[DeleteAfter], status: &mut SoakRunStatus,
 
 /// Requests the deletion of the injections of a cycle, so that no fault remains. Returns whether all of them are deleted.
 pub(super) fn delete_injections(status: &mut SoakRunStatus, context: &mut Context<'_>) -> bool {
-    delete_matching(|object| object.delete_after != DeleteAfter::Run && is_injection(object), status, context)
-}
-
-pub(super) fn is_injection(object: &TrackedObject) -> bool {
-    object.kind == "FailureInjection" && object.api_version.starts_with(names::GROUP)
+    delete_matching(|object| object.delete_after != DeleteAfter::Run && object.is_injection(), status, context)
 }
 
 /// Stops tracking the injections whose faults remain, because only their journals have the old values. They are deleted with the run.
@@ -90,12 +87,12 @@ fn delete_matching(
         let since = *object.deletion_requested_at.get_or_insert(context.now);
         if context.has_reached(deletion_deadline(object, since, clusters, context)) {
             abandoned.push(name);
-            if is_injection(object) && termination.is_none() {
+            if object.is_injection() && termination.is_none() {
                 // The revert can still succeed, so the end of the run shows whether the fault remains.
                 (object.delete_after, object.deletion_requested_at) = (DeleteAfter::Run, None);
                 return true;
             }
-            if is_injection(object) && unreverted_injections.len() < MAX_UNREVERTED_INJECTIONS {
+            if object.is_injection() && unreverted_injections.len() < MAX_UNREVERTED_INJECTIONS {
                 unreverted_injections.push(object.name.clone());
             }
             return false;

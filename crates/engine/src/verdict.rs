@@ -117,7 +117,7 @@ fn describe_missing_faults(plan: &Plan, status: &SoakRunStatus) -> String {
     let name = |step: &StepPlan| format!("{}{}", step.path, if step.retry.is_some() { " (last attempt)" } else { "" });
     let names: Vec<String> = missing.map(name).take(5).collect();
     // A step that fails can end before its fault is reverted.
-    let problem = if status.cycles.failed == 0 {
+    let problem = if status.cycles.failed == 0 && status.unreverted_injections.is_empty() {
         "never injected"
     } else {
         "not injected, or not reverted before their step ended"

@@ -1,6 +1,7 @@
 //! Deletes objects that steps created.
 
 use kube::Resource;
+use serde_json::Value;
 
 use super::{
     apply::{created_by, is_tracked},
@@ -8,8 +9,8 @@ use super::{
     object::{ObjectClient, is_path_segment},
 };
 use soak_api::{
-    names::label,
-    status::{SoakRunStatus, TrackedObject},
+    names::{label, reason},
+    status::{MAX_UNREVERTED_INJECTIONS, SoakRunStatus, TrackedObject},
 };
 use soak_net::cluster::{
     Cluster,
@@ -94,6 +95,9 @@ pub async fn delete_tracked_object(
         };
         return DeleteResult::Deleting { message };
     }
+    if let Some(message) = describe_unreverted_fault(tracked, &object.data["status"], status) {
+        return DeleteResult::Deleting { message };
+    }
     match target.delete_by_uid(uid(&object), None).await {
         // Most objects are deleted at once.
         Ok(()) => match target.get().await {
@@ -102,6 +106,17 @@ pub async fn delete_tracked_object(
         },
         Err(failure) => check_namespace(cluster, &target, failure).await,
     }
+}
+
+/// Returns a message if the object is an injection whose fault may remain. After a deletion, the fault would seem to be reverted.
+fn describe_unreverted_fault(tracked: &TrackedObject, injection: &Value, run: &SoakRunStatus) -> Option<String> {
+    let is_deleted = run.termination.as_ref().is_some_and(|it| it.reason == reason::DELETED);
+    let can_keep = tracked.is_injection() && !is_deleted && run.unreverted_injections.len() < MAX_UNREVERTED_INJECTIONS;
+    // Only the deletion ends the attempts to reach a Toxiproxy server that no longer exists.
+    let is_reverting = injection["phase"] == "Reverting" && injection["journal"][0]["revert"]["type"] != "Toxic";
+    let message = injection["message"].as_str().unwrap_or_default();
+    (can_keep && (is_reverting || injection["reason"] == reason::LEFT_BEHIND))
+        .then(|| format!("the fault is not reverted: {message}"))
 }
 
 /// While a namespace is being deleted, the permissions of the service account can be deleted first. The object is deleted with the
@@ -122,5 +137,28 @@ fn to_delete_result(failure: ApiFailure) -> DeleteResult {
         Class::NotFound => DeleteResult::Deleted,
         Class::Forbidden | Class::ImpersonationDenied => DeleteResult::Denied { message: failure.message },
         _ => DeleteResult::Failed { message: failure.message },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn injection_is_kept_until_its_fault_is_reverted() {
+        let tracked = json!({"apiVersion": "soak.dev/v1alpha1", "kind": "FailureInjection", "namespace": "n", "name": "a", "deleteAfter": "Cycle"});
+        let tracked = serde_json::from_value(tracked).unwrap();
+        for (phase, reason, is_kept) in
+            [("Reverting", "", true), ("Failed", "LeftBehind", true), ("Failed", "NotRecovered", false)]
+        {
+            let message = describe_unreverted_fault(
+                &tracked,
+                &json!({"phase": phase, "reason": reason}),
+                &SoakRunStatus::default(),
+            );
+            assert_eq!(message.is_some(), is_kept, "{phase} {reason}");
+        }
     }
 }
