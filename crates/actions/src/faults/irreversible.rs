@@ -41,8 +41,31 @@ pub(super) fn check(journal: &[JournalEntry], targets: &[DynamicObject]) -> Resu
         if let Some((reason, problem)) = rejection {
             return Err(InjectionError::permanent(reason, format!("{}: {problem}", target.title())));
         }
+        if kind == ("apps/v1", "Deployment") && is_rolling_out(object) && deletes_all_pods(revert) {
+            let message = format!(
+                "waiting for the rollout of {}, because the revert would restore only its new pods",
+                target.title()
+            );
+            return Err(InjectionError::Temporary { reason: reason::IRREVERSIBLE.into(), message });
+        }
     }
     Ok(())
+}
+
+/// Returns whether a Deployment has pods of an earlier template.
+fn is_rolling_out(deployment: &Value) -> bool {
+    let [updated, all] = ["updatedReplicas", "replicas"].map(|it| deployment["status"][it].as_u64().unwrap_or(0));
+    updated < all
+}
+
+/// Returns whether the fault with this revert deletes a workload or scales it to zero.
+fn deletes_all_pods(revert: &RevertAction) -> bool {
+    match revert {
+        RevertAction::Fields { fields, .. } => {
+            fields.iter().any(|it| it.path == "/spec/replicas" && it.after == Some(0.into()))
+        }
+        revert => matches!(revert, RevertAction::Restore { .. }),
+    }
 }
 
 /// Reason and message of a rejected fault.
@@ -72,8 +95,7 @@ fn check_restore(kind: (&str, &str), spec: &Value) -> Option<Rejection> {
 
 /// Returns why these fields of an object with this API version and kind can't be changed and reverted.
 fn check_patch(kind: (&str, &str), object: &Value, fields: &[FieldChange]) -> Option<Rejection> {
-    let (spec, status) = (&object["spec"], &object["status"]);
-    let is_rolling_out = status["updatedReplicas"] != status["replicas"];
+    let spec = &object["spec"];
     let find_change = |path: &str| {
         let is_below = |rest: &str| rest.is_empty() || rest.starts_with('/');
         fields.iter().find(|field| field.path.strip_prefix(path).is_some_and(is_below) && !is_unchanged(field))
@@ -116,7 +138,7 @@ fn check_patch(kind: (&str, &str), object: &Value, fields: &[FieldChange]) -> Op
             (reason::INVALID, "a paused Deployment doesn't roll out its template; resume it first")
         }
         ("apps/v1", "Deployment")
-            if spec["paused"] == true && is_rolling_out && find_change("/spec/replicas").is_some() =>
+            if spec["paused"] == true && is_rolling_out(object) && find_change("/spec/replicas").is_some() =>
         {
             (
                 reason::IRREVERSIBLE,
@@ -280,6 +302,18 @@ mod tests {
             let object = json!({"spec": spec, "status": {"replicas": 2, "updatedReplicas": updated}});
             let fields: Vec<_> = paths.iter().map(|it| FieldChange::new((*it).into(), None, Some(json!(0)))).collect();
             assert_eq!(check_patch(("apps/v1", kind), &object, &fields).is_none(), is_accepted, "{object} {paths:?}");
+        }
+    }
+
+    #[test]
+    fn scale_to_zero_waits_for_rollout() {
+        for (replicas, updated, waits) in [(0, 1, true), (0, 2, false), (1, 1, false)] {
+            let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"});
+            let revert = json!({"type": "Fields", "fields": [{"path": "/spec/replicas", "after": replicas}]});
+            let journal = [serde_json::from_value(json!({"target": target, "revert": revert})).unwrap()];
+            let object = json!({"metadata": {}, "status": {"replicas": 2, "updatedReplicas": updated}});
+            let result = check(&journal, &[serde_json::from_value(object).unwrap()]);
+            assert_eq!(matches!(result, Err(InjectionError::Temporary { .. })), waits, "{replicas} {updated}");
         }
     }
 }

@@ -23,7 +23,10 @@ use soak_net::{
     },
     pages::Pages,
 };
-use soak_plan::{expr::blocking::run_blocking, injection::fields::revert_operations};
+use soak_plan::{
+    expr::blocking::run_blocking,
+    injection::fields::{FieldState, field_state, revert_operations},
+};
 
 /// Maximum number of pods that a revert reads.
 const MAX_PODS: usize = 1_000;
@@ -155,7 +158,12 @@ fn is_kept(pod: &Pod, workload: &Value) -> bool {
 }
 
 fn has_fault(pod: &Pod, fields: &[FieldChange]) -> bool {
-    !revert_operations(fields, &json!({"spec": {"template": pod}})).is_empty()
+    let workload = json!({"spec": {"template": pod}});
+    // A pod can have a default in place of a removed field.
+    let is_removed = |field: &FieldChange| {
+        field.before.is_some() && field.after.is_none() && field_state(field, &workload) != FieldState::Before
+    };
+    fields.iter().any(is_removed) || !revert_operations(fields, &workload).is_empty()
 }
 
 #[cfg(test)]
@@ -208,6 +216,15 @@ mod tests {
             let pod = json!({"metadata": {"name": name}, "spec": {"containers": [{"name": "app", "image": image}]}});
             let pod = Pod::deserialize(&pod).unwrap();
             assert_eq!(is_kept(&pod, &json!({"spec": spec})) && has_fault(&pod, &fields), expected, "{name} {image}");
+        }
+    }
+
+    #[test]
+    fn default_does_not_hide_removed_field() {
+        let fields = [FieldChange::new("/spec/template/spec/serviceAccountName".into(), Some(json!("app")), None)];
+        for (account, expected) in [("default", true), ("app", false)] {
+            let pod = Pod::deserialize(&json!({"spec": {"serviceAccountName": account}})).unwrap();
+            assert_eq!(has_fault(&pod, &fields), expected);
         }
     }
 }
