@@ -25,7 +25,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Time that Helm needs to delete the operator. If a schedule created a run in this time, the run would never finish.
 const DELETION: TimeDelta = TimeDelta::seconds(15);
 
-/// Time for which no run or injection must be active. A pipeline can create its next run when the previous one has ended.
+/// Required time without an active run or injection. A pipeline can create its next run when the previous one has ended.
 const QUIET_TIME: Duration = Duration::from_secs(15);
 
 /// Run, injection or schedule. Users write the other fields, which can be large, invalid or deeply nested. The metadata has no managed

@@ -137,7 +137,7 @@ struct Counts {
     conflicts: u32,
     /// End of the backoff after an error, and the version of the object when the backoff started.
     backoff: Option<(Instant, Option<String>)>,
-    /// Time since which the operator tries to write the status.
+    /// Time at which the operator started trying to write the status.
     writing_since: Option<Instant>,
     interrupted_at: Option<DateTime<Utc>>,
 }

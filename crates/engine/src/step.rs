@@ -177,7 +177,7 @@ fn describe_lost_cluster(step: &StepStatus, context: &Context<'_>) -> Option<Str
     has_changed.then(|| format!("the name {name} now refers to another cluster"))
 }
 
-/// Returns the message of a step as the end of another message.
+/// Returns the message of a step, formatted as a suffix for another message.
 fn describe_last_status(step: &StepStatus) -> String {
     if step.message.is_empty() { String::new() } else { format!("; last status: {}", step.message) }
 }

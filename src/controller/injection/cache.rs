@@ -189,7 +189,7 @@ impl InjectionCache {
         self.inner.lock().patched.entry(index).or_insert_with(|| Arc::new(is_resumed.into())).clone()
     }
 
-    /// Records that a request has failed that the injection needs.
+    /// Records the failure of a request that the injection needs.
     pub(super) fn record_interruption(&self) {
         self.inner.lock().interrupted_at = Some(clock::now());
     }

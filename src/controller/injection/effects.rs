@@ -83,7 +83,7 @@ pub(super) fn task_names(effects: &[InjectionEffect]) -> Vec<String> {
     effects.iter().filter_map(name).collect()
 }
 
-/// Returns how the fault of a journal entry has ended, if it has. Only the last check returns its failure.
+/// Returns how the fault of a journal entry ended. Ignores a failed check unless `is_last` is true.
 async fn check_fault(context: &FaultContext<'_>, entry: &JournalEntry, is_last: bool) -> Option<EntryObservation> {
     let result = timeout(faults::check_timeout(context.deadline), faults::check(context, entry)).await;
     result.unwrap_or(Some(MISSED_CHECK)).filter(|it| is_last || !matches!(it, EntryObservation::Retrying { .. }))

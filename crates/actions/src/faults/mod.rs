@@ -204,7 +204,7 @@ pub async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
 }
 
 /// Returns how the fault of a journal entry ended, or `None` if nothing shows that it has ended. Returns [`EntryObservation::Retrying`] if
-/// a request fails that the revert needs too.
+/// a request that the revert also needs has failed.
 pub async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<EntryObservation> {
     // The permissions to read the target are deleted with its namespace.
     let namespace = &entry.target.namespace;

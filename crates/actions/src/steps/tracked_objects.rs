@@ -108,11 +108,11 @@ pub async fn delete_tracked_object(
     }
 }
 
-/// Returns a message if the object is an injection whose fault may remain. After a deletion, the fault would seem to be reverted.
+/// Returns a message if the object is an injection whose fault may remain. Deleting the injection would hide the fault.
 fn describe_unreverted_fault(tracked: &TrackedObject, injection: &Value, run: &SoakRunStatus) -> Option<String> {
     let is_deleted = run.termination.as_ref().is_some_and(|it| it.reason == reason::DELETED);
     let can_keep = tracked.is_injection() && !is_deleted && run.unreverted_injections.len() < MAX_UNREVERTED_INJECTIONS;
-    // Only the deletion ends the attempts to reach a Toxiproxy server that no longer exists.
+    // If a Toxiproxy server no longer exists, the operator retries the revert until the injection is deleted.
     let is_reverting = injection["phase"] == "Reverting" && injection["journal"][0]["revert"]["type"] != "Toxic";
     let message = injection["message"].as_str().unwrap_or_default();
     (can_keep && (is_reverting || injection["reason"] == reason::LEFT_BEHIND))

@@ -111,7 +111,7 @@ pub struct MonitorStatus {
     /// Time at which the latest recorded section finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded_until: Option<DateTime<Utc>>,
-    /// Time until which the alerts include the conditions that have ended.
+    /// End time of the latest condition that was checked for a missed alert.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alerted_until: Option<DateTime<Utc>>,
     /// Samples of each pod of a `podUsage` monitor, encoded like `series`.

@@ -92,7 +92,7 @@ fn samples_until(
     (series, pods)
 }
 
-/// Returns the time until which the status has the evaluations of each monitor.
+/// Returns the time of each monitor's latest evaluation that the status reflects.
 pub fn observed_until(status: &SoakRunStatus) -> BTreeMap<String, DateTime<Utc>> {
     let until = |monitor: &MonitorStatus| {
         let alerts = status.alerts.iter().flat_map(|it| &it.items).filter(|alert| alert.monitor == monitor.name);
@@ -230,7 +230,8 @@ fn update_alerts(
         if index != monitor_failed && !observation.is_known(index, &alert.subject) {
             continue;
         }
-        // The condition can have ended long before the status could be written. With `for`, a later and shorter one may be missing here.
+        // The condition may have ended long before the operator could write the status. `ended_conditions` omits a later condition
+        // that was shorter than `for`.
         if let Some((_, ended)) = observation.ended_conditions.get(&index).filter(|(it, _)| *it == alert.subject)
             && alert.fired_at.is_some_and(|at| at == context.now || monitor.rules[index].hold_duration.is_zero())
             && alert.since <= ended.until

@@ -111,7 +111,7 @@ pub(super) async fn watch_objects<K>(
                 if needs_list {
                     break;
                 }
-                // An immediate list would succeed if only `watch` is denied, so that the denial would never be confirmed.
+                // If only `watch` is denied, an immediate list would succeed, and the operator would never confirm the denial.
                 if lists_after_outage {
                     list_at = Instant::now() + CONFIRMATION;
                 }

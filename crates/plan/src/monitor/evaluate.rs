@@ -204,7 +204,7 @@ pub struct MonitorObservation {
     pub error: Option<(DateTime<Utc>, String)>,
     /// Active conditions by index of the rule and name of the subject. They are outdated if [`is_known`](Self::is_known) returns false.
     pub active_conditions: BTreeMap<(usize, String), ActiveCondition>,
-    /// Latest condition of each rule that has ended after it was true for long enough to fire, with its subject.
+    /// Subject and latest ended condition of each rule. Only conditions that were true for long enough to fire count.
     pub ended_conditions: BTreeMap<usize, (String, ActiveCondition)>,
     /// Time for which the condition of each rule must be true.
     hold_durations: Vec<TimeDelta>,
