@@ -1346,6 +1346,9 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
+              hadOutage:
+                description: Whether downtime or failed requests of the operator may have delayed the injection. Set when the injection finishes.
+                type: boolean
               injectedAt:
                 description: Time at which the fault was active on all targets.
                 format: date-time
@@ -1364,6 +1367,9 @@ spec:
                     message:
                       description: Latest observation of the target.
                       type: string
+                    needsCheck:
+                      description: Whether the operator must check that the fault still exists before it reverts the fault.
+                      type: boolean
                     revert:
                       description: Action that reverts the fault.
                       type: object
