@@ -25,7 +25,7 @@ use soak_net::{
 };
 use soak_plan::{
     expr::blocking::run_blocking,
-    injection::fields::{FieldState, field_state, revert_operations},
+    injection::fields::{contains_original, revert_operations},
 };
 
 /// Maximum number of pods that a revert reads.
@@ -159,11 +159,10 @@ fn is_kept(pod: &Pod, workload: &Value) -> bool {
 
 fn has_fault(pod: &Pod, fields: &[FieldChange]) -> bool {
     let workload = json!({"spec": {"template": pod}});
-    // A pod can have a default in place of a removed field.
-    let is_removed = |field: &FieldChange| {
-        field.before.is_some() && field.after.is_none() && field_state(field, &workload) != FieldState::Before
-    };
-    fields.iter().any(is_removed) || !revert_operations(fields, &workload).is_empty()
+    // A pod can have a default in place of a removed field. The API server also adds entries, such as volumes and tolerations.
+    let (removed, changed): (Vec<_>, Vec<_>) = fields.iter().cloned().partition(|field| field.after.is_none());
+    !removed.iter().all(|field| contains_original(field, &workload))
+        || !revert_operations(&changed, &workload).is_empty()
 }
 
 #[cfg(test)]
@@ -224,6 +223,16 @@ mod tests {
         let fields = [FieldChange::new("/spec/template/spec/serviceAccountName".into(), Some(json!("app")), None)];
         for (account, expected) in [("default", true), ("app", false)] {
             let pod = Pod::deserialize(&json!({"spec": {"serviceAccountName": account}})).unwrap();
+            assert_eq!(has_fault(&pod, &fields), expected);
+        }
+    }
+
+    #[test]
+    fn added_entries_do_not_count_as_fault() {
+        let (data, token) = (json!({"name": "data", "emptyDir": {}}), json!({"name": "token", "projected": {}}));
+        let fields = [FieldChange::new("/spec/template/spec/volumes".into(), Some(json!([data])), None)];
+        for (volumes, expected) in [(json!([data, token]), false), (json!([token]), true)] {
+            let pod = Pod::deserialize(&json!({"spec": {"volumes": volumes}})).unwrap();
             assert_eq!(has_fault(&pod, &fields), expected);
         }
     }

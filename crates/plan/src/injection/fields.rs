@@ -299,6 +299,21 @@ pub fn field_state(change: &FieldChange, object: &Value) -> FieldState {
     }
 }
 
+/// Returns whether an object has the original value of a field. Lists and maps can have additional entries.
+pub fn contains_original(change: &FieldChange, object: &Value) -> bool {
+    fn contains(whole: &Value, part: &Value) -> bool {
+        match (whole, part) {
+            (Value::Object(_), Value::Object(fields)) => fields.iter().all(|(name, it)| contains(&whole[name], it)),
+            (Value::Array(all), Value::Array(items)) => {
+                let mut rest = all.iter();
+                items.iter().all(|item| rest.any(|it| contains(it, item)))
+            }
+            _ => whole == part,
+        }
+    }
+    change.before.as_ref().is_none_or(|before| value_at(&change.path, object).is_some_and(|it| contains(it, before)))
+}
+
 /// Returns the operations that inject the fault into an object with the original values.
 pub fn inject_operations(changes: &[FieldChange], object: &Value) -> Vec<Value> {
     let effective = changes.iter().filter(|change| !is_unchanged(change));
