@@ -3,7 +3,7 @@
 use kube::api::DynamicObject;
 use serde_json::Value;
 
-use super::InjectionError;
+use super::{InjectionError, rollback::partition};
 use soak_api::{
     failureinjection::{FieldChange, JournalEntry, RevertAction},
     names::reason,
@@ -41,7 +41,7 @@ pub(super) fn check(journal: &[JournalEntry], targets: &[DynamicObject]) -> Resu
         if let Some((reason, problem)) = rejection {
             return Err(InjectionError::permanent(reason, format!("{}: {problem}", target.title())));
         }
-        if kind == ("apps/v1", "Deployment") && is_rolling_out(object) && deletes_all_pods(revert) {
+        if loses_old_pods(kind, object, revert) {
             let message = format!(
                 "waiting for the rollout of {}, because the revert would restore only its new pods",
                 target.title()
@@ -52,20 +52,29 @@ pub(super) fn check(journal: &[JournalEntry], targets: &[DynamicObject]) -> Resu
     Ok(())
 }
 
-/// Returns whether a Deployment has pods of an earlier template.
-fn is_rolling_out(deployment: &Value) -> bool {
-    let [updated, all] = ["updatedReplicas", "replicas"].map(|it| deployment["status"][it].as_u64().unwrap_or(0));
-    updated < all
+/// Returns the number of a workload's pods that have an earlier template.
+fn count_old_pods(workload: &Value) -> u64 {
+    let [updated, all] = ["updatedReplicas", "replicas"].map(|it| workload["status"][it].as_u64().unwrap_or(0));
+    all.saturating_sub(updated)
 }
 
-/// Returns whether the fault with this revert deletes a workload or scales it to zero.
-fn deletes_all_pods(revert: &RevertAction) -> bool {
-    match revert {
-        RevertAction::Fields { fields, .. } => {
-            fields.iter().any(|it| it.path == "/spec/replicas" && it.after == Some(0.into()))
-        }
-        revert => matches!(revert, RevertAction::Restore { .. }),
-    }
+/// Returns whether a fault or its revert can delete pods of an earlier template that the workload would not create again.
+fn loses_old_pods(kind: (&str, &str), workload: &Value, revert: &RevertAction) -> bool {
+    let is_scaling = |field: &FieldChange| field.path == "/spec/replicas" && !is_unchanged(field);
+    let restored = match revert {
+        // Pods below a partition return with their earlier template.
+        RevertAction::Fields { fields, .. } if fields.iter().any(is_scaling) => partition(workload).unwrap_or(0),
+        RevertAction::Restore { .. } => 0,
+        _ => return false,
+    };
+    let status = &workload["status"];
+    let has_revisions = match kind {
+        ("apps/v1", "Deployment") => true,
+        // A terminating pod doesn't count as updated, even if it has the current template.
+        ("apps/v1", "StatefulSet") => status["currentRevision"] != status["updateRevision"],
+        _ => false,
+    };
+    has_revisions && count_old_pods(workload) > restored
 }
 
 /// Reason and message of a rejected fault.
@@ -138,7 +147,7 @@ fn check_patch(kind: (&str, &str), object: &Value, fields: &[FieldChange]) -> Op
             (reason::INVALID, "a paused Deployment doesn't roll out its template; resume it first")
         }
         ("apps/v1", "Deployment")
-            if spec["paused"] == true && is_rolling_out(object) && find_change("/spec/replicas").is_some() =>
+            if spec["paused"] == true && count_old_pods(object) > 0 && find_change("/spec/replicas").is_some() =>
         {
             (
                 reason::IRREVERSIBLE,
@@ -149,7 +158,7 @@ fn check_patch(kind: (&str, &str), object: &Value, fields: &[FieldChange]) -> Op
             (reason::INVALID, "a paused Deployment doesn't roll out its template; leave spec.paused out of the patch")
         }
         ("apps/v1", "StatefulSet")
-            if spec["updateStrategy"]["rollingUpdate"]["partition"].as_u64() > Some(0)
+            if partition(object) > Some(0)
                 && find_change("/spec/updateStrategy").and(find_change("/spec/template")).is_some() =>
         {
             (
@@ -306,14 +315,25 @@ mod tests {
     }
 
     #[test]
-    fn scale_to_zero_waits_for_rollout() {
-        for (replicas, updated, waits) in [(0, 1, true), (0, 2, false), (1, 1, false)] {
-            let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"});
-            let revert = json!({"type": "Fields", "fields": [{"path": "/spec/replicas", "after": replicas}]});
+    fn scaling_and_deletion_wait_for_rollout() {
+        let scale = json!({"type": "Fields", "fields": [{"path": "/spec/replicas", "before": 2, "after": 1}]});
+        let restore = json!({"type": "Restore", "manifest": {}});
+        for (kind, revert, updated, revision, partition, waits) in [
+            ("Deployment", &scale, 1, "old", 0, true),
+            ("Deployment", &scale, 2, "new", 0, false),
+            ("StatefulSet", &scale, 1, "old", 0, true),
+            ("StatefulSet", &scale, 1, "new", 0, false),
+            ("StatefulSet", &scale, 1, "old", 1, false),
+            ("StatefulSet", &restore, 1, "old", 1, true),
+        ] {
+            let target = json!({"apiVersion": "apps/v1", "kind": kind, "name": "a"});
             let journal = [serde_json::from_value(json!({"target": target, "revert": revert})).unwrap()];
-            let object = json!({"metadata": {}, "status": {"replicas": 2, "updatedReplicas": updated}});
-            let result = check(&journal, &[serde_json::from_value(object).unwrap()]);
-            assert_eq!(matches!(result, Err(InjectionError::Temporary { .. })), waits, "{replicas} {updated}");
+            let object = json!({
+                "metadata": {}, "spec": {"updateStrategy": {"rollingUpdate": {"partition": partition}}},
+                "status": {"replicas": 2, "updatedReplicas": updated, "currentRevision": revision, "updateRevision": "new"},
+            });
+            let result = check(&journal, &[serde_json::from_value(object.clone()).unwrap()]);
+            assert_eq!(matches!(result, Err(InjectionError::Temporary { .. })), waits, "{kind} {revert} {object}");
         }
     }
 }

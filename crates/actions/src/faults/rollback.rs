@@ -145,7 +145,7 @@ pub(super) async fn find_remaining_fault(
     }
 }
 
-fn partition(workload: &Value) -> Option<u64> {
+pub(super) fn partition(workload: &Value) -> Option<u64> {
     workload["spec"]["updateStrategy"]["rollingUpdate"]["partition"].as_u64()
 }
 
