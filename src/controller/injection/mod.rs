@@ -257,7 +257,7 @@ impl InjectionReconciler<'_> {
         let seed = self.seed();
         let plan = self.spec_error.take().map_or_else(|| InjectionPlan::parse(&self.injection.spec, &seed), Err);
         self.release_claims();
-        observations.step = self.observe_step();
+        (observations.step, observations.is_awaited) = (self.observe_step(), self.is_awaited());
         for _ in 0..MAX_ROUNDS {
             let decided_at = Instant::now();
             // The status has times in milliseconds. More precise times would look like a change.

@@ -20,7 +20,7 @@ use super::{
 use soak_api::{
     FailureInjection, SoakRunStatus,
     failureinjection::InjectionPhase,
-    status::{StepState, TrackedObject},
+    status::{MAX_UNREVERTED_INJECTIONS, StepState, TrackedObject},
 };
 use soak_net::pages::Pages;
 use soak_plan::{
@@ -60,17 +60,31 @@ impl InjectionReconciler<'_> {
         if !matches!(phase, InjectionPhase::Pending | InjectionPhase::Injecting | InjectionPhase::Injected) {
             return None;
         }
+        self.read_run(|status, run| find_step_state(status, run, &self.injection.name_any()))?
+    }
+
+    /// Returns whether the injection is being deleted, and its run can still record that the fault remains.
+    pub(super) fn is_awaited(&self) -> bool {
+        let awaits = |status: &SoakRunStatus, run: &ObjectMeta| {
+            run.deletion_timestamp.is_none()
+                && status.unreverted_injections.len() < MAX_UNREVERTED_INJECTIONS
+                && find_tracked(status, &self.injection.name_any()).is_some()
+        };
+        self.injection.metadata.deletion_timestamp.is_some() && self.read_run(awaits) == Some(true)
+    }
+
+    /// Calls `read` with the run that created the injection, if that run exists.
+    fn read_run<T>(&self, read: impl FnOnce(&SoakRunStatus, &ObjectMeta) -> T) -> Option<T> {
         let owner = self.injection.owner_references().first()?;
         let run = self.ctx.runs.get(&ObjectRef::new(&owner.name).within(&self.injection.namespace()?))?;
         if run.meta().uid.as_ref() != Some(&owner.uid) {
             return None;
         }
-        let name = self.injection.name_any();
         // The watch can be behind the last write of the run.
-        match self.ctx.controller.caches.get(&owner.uid).latest(run.meta()) {
-            Some(latest) => find_step_state(latest.status.as_ref()?, &latest.metadata, &name),
-            None => find_step_state(&run.parse_status()?, run.meta(), &name),
-        }
+        Some(match self.ctx.controller.caches.get(&owner.uid).latest(run.meta()) {
+            Some(latest) => read(latest.status.as_ref()?, &latest.metadata),
+            None => read(&run.parse_status()?, run.meta()),
+        })
     }
 
     /// Returns the conflict if another injection already affects a field of the journal.
@@ -113,8 +127,7 @@ impl InjectionReconciler<'_> {
 /// stopped. Returns `None` if the status doesn't reflect the run's current generation, because a user may have just aborted or deleted the
 /// run.
 fn find_step_state(status: &SoakRunStatus, run: &ObjectMeta, injection: &str) -> Option<StepState> {
-    let is_injection = |object: &&TrackedObject| object.kind == "FailureInjection" && object.name == injection;
-    if status.tracked_objects.iter().filter(is_injection).any(|object| object.deletion_requested_at.is_some()) {
+    if find_tracked(status, injection).is_some_and(|object| object.deletion_requested_at.is_some()) {
         return Some(StepState::Stopping);
     }
     let (name, uid) = (run.name.as_ref()?, run.uid.as_ref()?);
@@ -122,4 +135,8 @@ fn find_step_state(status: &SoakRunStatus, run: &ObjectMeta, injection: &str) ->
     let phase = status.current_section.as_ref()?.phases.iter().find(|phase| phase.name == key.phase)?;
     let step = phase.steps.iter().find(|step| step.name == key.step)?;
     (Some(status.observed_generation) == run.generation).then_some(step.state)
+}
+
+fn find_tracked<'a>(status: &'a SoakRunStatus, injection: &str) -> Option<&'a TrackedObject> {
+    status.tracked_objects.iter().find(|object| object.is_injection() && object.name == injection)
 }

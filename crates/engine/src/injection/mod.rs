@@ -50,6 +50,8 @@ const REPLACED_CLUSTER_TIMEOUT: TimeDelta = TimeDelta::minutes(15);
 const UNREADABLE_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
 /// Interval in which a pending injection checks whether its step has become active.
 const STEP_CHECK_INTERVAL: TimeDelta = TimeDelta::milliseconds(500);
+/// Interval in which a deleted injection checks whether its run has recorded the remaining fault.
+const RUN_CHECK_INTERVAL: TimeDelta = TimeDelta::seconds(5);
 
 /// Next status of an injection and the effects to perform.
 pub type InjectionDecision = Decision<FailureInjectionStatus, InjectionEffect>;
@@ -141,7 +143,10 @@ impl InjectionMachine<'_> {
 
     /// Removes the finalizer of a finished injection and deletes the injection after its TTL.
     fn advance_finished(&mut self, has_finalizer: bool) {
-        if has_finalizer {
+        if has_finalizer && self.observations.is_awaited && self.status.reason == reason::LEFT_BEHIND {
+            // If the injection disappeared now, its run would assume that the fault was reverted.
+            self.has_reached(self.now + RUN_CHECK_INTERVAL);
+        } else if has_finalizer {
             self.effects.push(InjectionEffect::RemoveFinalizer);
         }
         if let (Some(ttl), Some(finished)) = (self.injection.spec.ttl_after_finished, self.status.finished_at)

@@ -187,6 +187,8 @@ pub struct InjectionObservations {
     pub kill_switch: Option<String>,
     /// State of the step attempt that created the injection. Unset if that attempt is not running, or if the fault has ended.
     pub step: Option<StepState>,
+    /// Whether the injection is being deleted, and its run doesn't know yet whether the fault remains.
+    pub is_awaited: bool,
 }
 
 impl InjectionObservations {

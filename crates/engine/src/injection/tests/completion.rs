@@ -688,3 +688,19 @@ fn injection_whose_fault_remains_is_kept_after_ttl() {
     let effects = world.decide(&InjectionObservations::default()).effects;
     assert_eq!(effects, [soak_plan::injection::InjectionEffect::RemoveFinalizer]);
 }
+
+#[test]
+fn deleted_injection_stays_until_run_has_recorded_remaining_fault() {
+    let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+    start_revert(&mut world);
+    world.apply(Event::Delete);
+    for (observation, is_awaited, stays) in [
+        (EntryObservation::Irreversible { message: String::new() }, true, true),
+        (EntryObservation::Irreversible { message: String::new() }, false, false),
+        (EntryObservation::Reverted { message: String::new() }, true, false),
+    ] {
+        let decision = world.decide(&InjectionObservations { is_awaited, ..entry(observation) });
+        assert_eq!(decision.effects.contains(&InjectionEffect::RemoveFinalizer), !stays);
+        assert_eq!(decision.wake_at.is_some(), stays);
+    }
+}
