@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, SubsecRound, Utc};
 use parking_lot::Mutex;
 
 use super::{
@@ -41,7 +41,7 @@ struct Inner {
     /// Whether a revert may already have patched the target, by the index of the journal entry.
     patched: HashMap<usize, Arc<AtomicBool>>,
     health: Option<RecoveryWatch>,
-    /// Latest time at which the operator had no credentials to check the recovery.
+    /// Latest time at which a request that the injection needs failed or was slow.
     interrupted_at: Option<DateTime<Utc>>,
     /// Description of the injection that affected the recovery.
     overlapping_injection: Option<String>,
@@ -191,7 +191,7 @@ impl InjectionCache {
 
     /// Records the failure of a request that the injection needs.
     pub(super) fn record_interruption(&self) {
-        self.inner.lock().interrupted_at = Some(clock::now());
+        self.inner.lock().interrupted_at = Some(clock::now().trunc_subsecs(3));
     }
 
     pub(super) fn interrupted_at(&self) -> Option<DateTime<Utc>> {

@@ -39,6 +39,9 @@ const TERMINATION_CHECK_TIME: Duration = Duration::from_secs(10);
 /// Maximum duration of the last checks of a fault and of its effect. They delay the revert.
 const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Time after which an attempt to revert a fault counts as delayed by a slow API server.
+const SLOW_REVERT_TIME: Duration = Duration::from_secs(5);
+
 /// Observation of a check that has no response.
 const MISSED_CHECK: EntryObservation = EntryObservation::Retrying { message: String::new() };
 
@@ -70,6 +73,9 @@ impl Task {
         format!("{self:?} {index}")
     }
 }
+
+/// Index of a journal entry, the task, its observation, and the time until which the task is retried every second.
+type TaskResult = (usize, Task, Option<EntryObservation>, Option<Instant>);
 
 /// Returns the names of the requested tasks that can have a backoff.
 pub(super) fn task_names(effects: &[InjectionEffect]) -> Vec<String> {
@@ -136,7 +142,8 @@ impl InjectionReconciler<'_> {
                         matches!(found, TargetSearch::NotYet { .. } | TargetSearch::NoMatch { .. }),
                         None,
                     );
-                    if matches!(&found, TargetSearch::NotYet { reason, .. } if reason == reason::SERVER_UNAVAILABLE) {
+                    let outages = [reason::SERVER_UNAVAILABLE, reason::CLUSTER_UNREACHABLE];
+                    if matches!(&found, TargetSearch::NotYet { reason, .. } if outages.contains(&reason.as_str())) {
                         self.cache.record_interruption();
                     }
                     observations.search = Some(found);
@@ -201,7 +208,7 @@ impl InjectionReconciler<'_> {
     }
 
     /// Reverts the fault of a journal entry, or performs the check that must precede the revert.
-    async fn revert(&self, context: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
+    async fn revert(&self, context: &FaultContext<'_>, entry: &JournalEntry, started_at: Instant) -> EntryObservation {
         let observation = if entry.needs_check {
             match Box::pin(faults::check(context, entry)).await {
                 Some(failure @ EntryObservation::Retrying { .. }) => failure,
@@ -212,7 +219,7 @@ impl InjectionReconciler<'_> {
         } else {
             faults::revert(context, entry).await
         };
-        if context.has_failed_request.load(Ordering::Relaxed) {
+        if context.has_failed_request.load(Ordering::Relaxed) || started_at.elapsed() > SLOW_REVERT_TIME {
             self.cache.record_interruption();
         }
         self.classify_failure(observation)
@@ -235,7 +242,7 @@ impl InjectionReconciler<'_> {
         let has_checked_fault = observations.has_checked_fault;
         let deadline = if has_checked_fault { Some(soak_net::clock::now() + LAST_CHECK_TIMEOUT) } else { deadline };
         let reverts = entries.iter().any(|(_, task)| *task == Task::Revert);
-        let mut cluster = self.connect_cluster(&identity, reverts);
+        let (started_at, mut cluster) = (Instant::now(), self.connect_cluster(&identity, reverts));
         let entries: Vec<_> = entries
             .into_iter()
             .filter(|(index, task)| {
@@ -251,6 +258,9 @@ impl InjectionReconciler<'_> {
                 Ok(result) => result.map_err(|failure| failure.message).and(cluster),
                 Err(_) => Err("the cluster does not respond".into()),
             };
+        }
+        if reverts && cluster.is_err() {
+            self.cache.record_interruption();
         }
         let missing_cluster = match &cluster {
             Err(message) => Some(self.handle_missing_cluster(&identity.namespace, message).await),
@@ -291,7 +301,7 @@ impl InjectionReconciler<'_> {
                     }
                     Task::Check => (index, task, check_fault(&context, entry, has_checked_fault).await, None),
                     Task::Revert => {
-                        let outcome = self.revert(&context, entry).await;
+                        let outcome = self.revert(&context, entry, started_at).await;
                         // The engine soon decides whether the fault has ended.
                         let check_until = matches!(outcome, EntryObservation::Ended { .. })
                             .then(|| Instant::now() + TERMINATION_CHECK_TIME);
@@ -302,6 +312,11 @@ impl InjectionReconciler<'_> {
             .map(|(index, task, observation, until)| (index, task, observation.map(EntryObservation::shorten), until))
         }))
         .await;
+        self.record_results(done, observations)
+    }
+
+    /// Stores the results of tasks and schedules their retries. Returns whether there are new observations.
+    fn record_results(&self, done: Vec<TaskResult>, observations: &mut InjectionObservations) -> bool {
         let mut has_changed = false;
         for (index, task, observation, pending_until) in done {
             let retry = match observation.as_ref().map(EntryObservation::state) {

@@ -293,6 +293,11 @@ pub(crate) async fn revert_failure(
             message: format!("the target is deleted with namespace {}", target.namespace),
         };
     }
+    retry_revert(ctx, failure)
+}
+
+/// Returns the observation for a failed request that the revert repeats.
+fn retry_revert(ctx: &FaultContext<'_>, failure: &ApiFailure) -> EntryObservation {
     ctx.has_failed_request.fetch_or(failure.class != Class::Conflict, Ordering::Relaxed);
     EntryObservation::Retrying { message: failure.message.clone() }
 }

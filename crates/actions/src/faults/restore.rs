@@ -3,7 +3,9 @@
 use kube::{Resource, ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
-use super::{FaultContext, delete, resource::is_created_by_injection, revert_failure, reverted_if_injected};
+use super::{
+    FaultContext, delete, resource::is_created_by_injection, retry_revert, revert_failure, reverted_if_injected,
+};
 use soak_api::failureinjection::{JournalEntry, ObjectRef};
 use soak_net::cluster::{
     error::{ApiFailure, Class},
@@ -52,7 +54,7 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifes
         }
         // The result of an earlier attempt was lost.
         Ok(Some(object)) if uid(&object) != entry.target.uid && is_managed_by_operator(&object) => {
-            restore_managers(&target, &object, manifest).await
+            restore_managers(ctx, &target, &object, manifest).await
         }
         Ok(Some(object)) if uid(&object) != entry.target.uid && has_previous_manager(&object, manifest) => {
             EntryObservation::Reverted { message: RESTORED.into() }
@@ -89,14 +91,19 @@ fn has_previous_manager(object: &DynamicObject, manifest: &Value) -> bool {
 
 /// Restores the field managers of a recreated object. Otherwise, the operator would own all fields, and a server-side apply
 /// could neither change nor remove them. A request that creates an object can't set the managers.
-async fn restore_managers(target: &ObjectClient, object: &DynamicObject, manifest: &Value) -> EntryObservation {
+async fn restore_managers(
+    ctx: &FaultContext<'_>,
+    target: &ObjectClient,
+    object: &DynamicObject,
+    manifest: &Value,
+) -> EntryObservation {
     let managers = &manifest["metadata"]["managedFields"];
     let patch = json!({"metadata": {"uid": uid(object), "managedFields": managers}});
     if managers.is_array()
         && let Err(failure) = target.patch(PatchKind::Merge, None, &patch, WriteMode::ShortTimeout).await
     {
         if failure.class.is_transient() {
-            return EntryObservation::Retrying { message: failure.message };
+            return retry_revert(ctx, &failure);
         }
         let message = format!("{RESTORED}, but without its field managers: {}", failure.message);
         return EntryObservation::Reverted { message };
@@ -125,7 +132,7 @@ async fn create_again(
         metadata.remove("managedFields");
     }
     match target.create(&new, WriteMode::ShortTimeout).await {
-        Ok(object) => restore_managers(target, &object, &manifest).await,
+        Ok(object) => restore_managers(ctx, target, &object, &manifest).await,
         // The next attempt checks who created the object.
         Err(failure) if failure.class == Class::AlreadyExists => {
             EntryObservation::Retrying { message: failure.message }

@@ -205,10 +205,12 @@ impl InjectionMachine<'_> {
     pub(super) fn describe_unknown_recovery_time(&self) -> String {
         let cause = match &self.observations.overlapping_injection {
             Some(other) => format!("{other} affected the same target"),
-            None if self.has_missed_recovery() || self.has_missed_start_or_end() => {
+            None if self.has_missed_recovery() || self.status.had_outage => {
                 "the operator was down or its requests failed".into()
             }
-            None if self.was_revert_delayed() => "the operator could not revert the fault in time".into(),
+            None if self.late_reverts().any(|revert| matches!(revert, RevertAction::Restore { .. })) => {
+                "the operator could not restore the object in time".into()
+            }
             None if self.has_recovered_before_effect() => {
                 "the system was already healthy when the effect appeared".into()
             }
@@ -218,14 +220,19 @@ impl InjectionMachine<'_> {
         format!("; the time to recover is unknown, because {cause}")
     }
 
-    /// Returns whether fields, deletions or toxics were reverted late, for example because of a missing permission. Other reverts can
-    /// take long without an error, because they wait for deletions.
-    fn was_revert_delayed(&self) -> bool {
-        let Some(deadline) = self.status.deadline else { return false };
-        self.status.journal.iter().any(|entry| {
-            matches!(entry.revert, RevertAction::Fields { .. } | RevertAction::Restore { .. } | RevertAction::Toxic(_))
-                && entry.reverted_at > Some(deadline + MAX_REVERT_DELAY)
-        })
+    /// Records whether downtime or failed requests have delayed the fault or its revert. The observations have only the latest
+    /// interruption, so a later one would hide the delay.
+    pub(super) fn record_outage(&mut self) {
+        // Other reverts can take long without a failed request, because they wait for deletions.
+        let is_immediate = |revert| matches!(revert, &RevertAction::Fields { .. } | &RevertAction::Toxic(_));
+        self.status.had_outage |= self.has_missed_start_or_end() || self.late_reverts().any(is_immediate);
+    }
+
+    fn late_reverts(&self) -> impl Iterator<Item = &RevertAction> {
+        let is_late = |entry: &&JournalEntry| {
+            self.status.deadline.is_some_and(|deadline| entry.reverted_at > Some(deadline + MAX_REVERT_DELAY))
+        };
+        self.status.journal.iter().filter(is_late).map(|entry| &entry.revert)
     }
 
     /// Returns whether the system had already recovered when the operator learned that a helper had lost its target.
@@ -269,8 +276,8 @@ impl InjectionMachine<'_> {
     pub(super) fn finish(&mut self, phase: InjectionPhase, reason: &str, message: &str) {
         let created_at = self.injection.metadata.creation_timestamp.as_ref();
         let created_at = created_at.and_then(|at| DateTime::from_timestamp(at.0.as_second(), 0));
-        let was_interrupted = created_at.is_some_and(|at| self.observations.interrupted_at > Some(at + MAX_CHECK_GAP));
-        self.status.had_outage = was_interrupted || self.was_revert_delayed();
+        self.status.had_outage |=
+            created_at.is_some_and(|at| self.observations.interrupted_at > Some(at + MAX_CHECK_GAP));
         self.status.phase = phase;
         self.set_message(reason, message);
         if phase == InjectionPhase::Failed && self.status.failure_message.is_empty() {

@@ -111,6 +111,7 @@ impl InjectionMachine<'_> {
                 InjectionPhase::Recovering => self.advance_recovering(),
                 InjectionPhase::Recovered | InjectionPhase::Failed | InjectionPhase::Skipped => {}
             }
+            self.record_outage();
             if self.status.phase == before {
                 break;
             }
@@ -593,6 +594,7 @@ impl InjectionMachine<'_> {
         // An injection that ended early can have affected some of its targets.
         let affected = self.status.journal.iter().filter_map(|entry| entry.injected_at).max();
         self.status.injected_at = self.status.injected_at.or(affected);
+        self.record_outage();
         self.report_revert();
         // If the check after an interruption got no response, the revert that follows it shows whether the fault had ended.
         if self.observations.has_checked_fault

@@ -704,3 +704,21 @@ fn deleted_injection_stays_until_run_has_recorded_remaining_fault() {
         assert_eq!(decision.wake_at.is_some(), stays);
     }
 }
+
+#[test]
+fn late_restore_is_outage_only_after_failed_request() {
+    for has_failed in [false, true] {
+        let mut world =
+            World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
+        start_revert(&mut world);
+        world.injection.status.as_mut().unwrap().journal[0].revert = RevertAction::Restore { manifest: json!({}) };
+        world.advance_time(TimeDelta::seconds(20));
+        let (reverted, interrupted_at) =
+            (EntryObservation::Reverted { message: String::new() }, has_failed.then_some(world.now));
+        world.injection.status =
+            Some(world.decide(&InjectionObservations { interrupted_at, ..entry(reverted) }).status);
+        let recovery = RecoveryState::Healthy { at: world.now, unhealthy_at: None };
+        let status = world.decide(&InjectionObservations { recovery, ..InjectionObservations::default() }).status;
+        assert_eq!((status.phase, status.had_outage), (InjectionPhase::Recovered, has_failed));
+    }
+}
