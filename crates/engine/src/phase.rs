@@ -11,7 +11,7 @@ use super::{
 use soak_api::{
     names::reason,
     status::{Failure, Outcome, PhaseStatus, StepState, StepStatus, TrackedObject},
-    step::Action,
+    step::{Action, StartBehavior},
 };
 use soak_plan::{
     StepKey, StepObservation,
@@ -105,16 +105,19 @@ pub(super) fn advance(
     context: &mut Context<'_>,
 ) {
     let before = section.evaluates_expressions.then(|| phase.steps.clone());
-    for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps) {
-        let (input, was_live) = (section.step_input(plan, step_plan, phase.failure.as_ref()), status.state.is_live());
+    for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps).filter(|(_, status)| status.state.is_live()) {
+        let input = section.step_input(plan, step_plan, phase.failure.as_ref());
         phase.had_outage |= match context.observations.steps.get(&attempt_key(plan, status, &section.key)) {
             Some(StepObservation::Finished(result)) => result.had_outage,
-            // A request has failed, so the step must start again.
-            Some(StepObservation::Absent) => status.state == StepState::Active && !step_plan.action.is_internal(),
+            // A request has failed, unless the operator has deleted the object to stop the step.
+            Some(StepObservation::Absent) => {
+                !step_plan.action.is_internal()
+                    && (status.state == StepState::Active || step_plan.timing.is_some() && !status.has_started)
+            }
             _ => false,
         };
         step::observe(&input, status, context);
-        if was_live && status.state == StepState::Succeeded {
+        if status.state == StepState::Succeeded {
             objects::mark_deleted(&input, status, tracked, context);
         }
     }
@@ -389,6 +392,8 @@ fn check_timeout(
     // Deadlines do not apply to a suspended run. They are extended when it resumes.
     if let Some(deadline) = phase.deadline.filter(|_| !section.suspended)
         && context.has_reached(deadline)
+        && let deadline = deadline + lost_time(plan, phase, phase.started_at, &section.key, context)
+        && context.has_reached(deadline)
         && !may_have_finished(plan, phase, deadline, &section.key, context)
     {
         let limit = plan.timeout.map_or_else(String::new, |timeout| timeout.to_string());
@@ -396,6 +401,32 @@ fn check_timeout(
         return Some(timeout_failure(&message, Some(phase), context));
     }
     None
+}
+
+/// Returns the time for which a phase has waited for lost attempts after `since`. This time doesn't count toward timeouts, because the
+/// system under test is not the cause.
+pub(super) fn lost_time(
+    plan: &PhasePlan,
+    phase: &PhaseStatus,
+    since: DateTime<Utc>,
+    section: &StepKey,
+    context: &Context<'_>,
+) -> TimeDelta {
+    let of_step = |index: usize| {
+        let (step_plan, step) = (&plan.steps[index], phase.steps.get(index)?);
+        // A phase waits for an entry in `injections` only while stopping it.
+        let since = if step_plan.timing.is_some() { step.stop_requested_at? } else { since };
+        // The timeout of a section is checked before the status has the lost attempt.
+        let is_lost = step.state.is_live()
+            && !step.has_started
+            && step_plan.action.start_behavior() == StartBehavior::StartsWorkload
+            && context.observations.steps.get(&attempt_key(plan, step, section)) == Some(&StepObservation::Absent);
+        let current = step.started_at.filter(|_| is_lost).map(|at| (at, context.now));
+        let previous = step.previous_attempts.iter().filter(|attempt| attempt.reason == reason::ATTEMPT_LOST);
+        let periods = previous.map(|attempt| (attempt.started_at, attempt.finished_at)).chain(current);
+        Some(periods.map(|(from, to)| to.max(since) - from.max(since)).sum::<TimeDelta>())
+    };
+    plan.groups.iter().filter_map(|group| group.steps.clone().filter_map(of_step).max()).sum()
 }
 
 /// Returns whether all steps of a phase have finished before a deadline that has passed. While the operator doesn't know this after a

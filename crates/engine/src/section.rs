@@ -221,9 +221,17 @@ fn stop_reason(
     if status.suspended_at.is_some() || !context.has_reached(section.deadline) {
         return None;
     }
+    let lost_times = section.phases.iter().filter_map(|phase| {
+        let plan = plans.iter().find(|plan| plan.name == phase.name && plan.finally == in_finally)?;
+        Some(phase::lost_time(plan, phase, section.started_at, key, context))
+    });
+    let deadline = section.deadline + lost_times.sum::<TimeDelta>();
+    if !context.has_reached(deadline) {
+        return None;
+    }
     let current =
         current_phase(plans, section).zip(section.phases.last().filter(|it| it.outcome != Some(Outcome::Failed)));
-    if current.is_some_and(|(plan, phase)| phase::may_have_finished(plan, phase, section.deadline, key, context)) {
+    if current.is_some_and(|(plan, phase)| phase::may_have_finished(plan, phase, deadline, key, context)) {
         return None;
     }
     let name = match section.section {

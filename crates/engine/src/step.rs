@@ -4,7 +4,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{Context, backoff, clusters, objects, phase::explain};
+use super::{Context, backoff, clusters, injection::USUAL_INJECT_TIME, objects, phase::explain};
 use soak_api::{
     names::reason,
     status::{Failure, MAX_TRACKED_OBJECTS, OutputValue, PreviousAttempt, StepState, StepStatus, TrackedObject},
@@ -331,7 +331,7 @@ pub(super) fn stop(input: &StepInput<'_>, step: &mut StepStatus, context: &mut C
         StepState::Waiting if input.cause.is_some() && step.started_at.is_some() => {
             finish_stopped(input, step, context);
         }
-        StepState::Waiting => skip(step),
+        StepState::Waiting => finish_unstarted(input, step, context),
         StepState::Active => {
             step.state = StepState::Stopping;
             step.stop_requested_at = Some(context.now);
@@ -342,6 +342,18 @@ pub(super) fn stop(input: &StepInput<'_>, step: &mut StepStatus, context: &mut C
             }
         }
         _ => {}
+    }
+}
+
+/// Skips a step whose phase ends before the step has started. If a rejection or an unreachable cluster has prevented an injection, the
+/// step fails, because the phase has not tested the fault.
+fn finish_unstarted(input: &StepInput<'_>, step: &mut StepStatus, context: &Context<'_>) {
+    skip(step);
+    let is_blocked = step.blocked_at.is_some_and(|since| since + USUAL_INJECT_TIME <= context.now);
+    if is_blocked && input.cause.is_none() && matches!(input.plan.action, Action::Inject(_)) {
+        let message = format!("the fault was not injected before the phase ended{}", describe_last_status(step));
+        fail(step, reason::INJECTION_FAILED, &message, context.now);
+        count_failure(input.plan, step, context);
     }
 }
 
@@ -459,6 +471,10 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
         step.transient = Some(true);
         return retry_or_fail(input, step, context);
     }
+    if is_stopping && !has_other_cause && !step.has_started && matches!(input.plan.action, Action::Inject(_)) {
+        record_lost_attempt(step, context.now);
+        return finish_unstarted(input, step, context);
+    }
     if is_stopping {
         return finish_stopping(input, step, context);
     }
@@ -487,8 +503,7 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
         step.transient = Some(false);
         return retry_or_fail(input, step, context);
     }
-    record_attempt(step, reason::ATTEMPT_LOST, "the attempt was recorded, but never started", true, context.now);
-    step.lost_attempts += 1;
+    record_lost_attempt(step, context.now);
     if step.lost_attempts > MAX_LOST_ATTEMPTS {
         return fail(
             step,
@@ -729,6 +744,11 @@ fn set_message(step: &mut StepStatus, reason: &str, message: &str) {
 pub(super) fn record_failed_attempt(step: &mut StepStatus, now: DateTime<Utc>) {
     let Failure { reason, message, transient, .. } = failure_from_status(step);
     record_attempt(step, &reason, &message, transient, step.finished_at.unwrap_or(now));
+}
+
+fn record_lost_attempt(step: &mut StepStatus, now: DateTime<Utc>) {
+    record_attempt(step, reason::ATTEMPT_LOST, "the attempt was recorded, but never started", true, now);
+    step.lost_attempts += 1;
 }
 
 fn record_attempt(step: &mut StepStatus, reason: &str, message: &str, transient: bool, at: DateTime<Utc>) {

@@ -33,7 +33,7 @@ use soak_plan::{
 /// Time that the injection of a fault can take. After it, the fault is reverted.
 const INJECT_TIMEOUT: TimeDelta = TimeDelta::seconds(60);
 /// Time within which a fault usually becomes active. An injection fails if it is aborted later and its fault is still not active.
-const USUAL_INJECT_TIME: TimeDelta = TimeDelta::seconds(10);
+pub(crate) const USUAL_INJECT_TIME: TimeDelta = TimeDelta::seconds(10);
 /// Time that a deleted injection waits for a Toxiproxy that does not respond. Toxics exist only in the memory of that server.
 const TOXIPROXY_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 

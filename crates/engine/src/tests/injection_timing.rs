@@ -139,3 +139,38 @@ fn downtime_does_not_count_as_time_to_delete_object() {
     world.restarted_at = Some(world.now);
     assert_eq!(world.next_decision().status.tracked_objects, tracked);
 }
+
+/// Returns the phase of a cycle in which each attempt to create the injection ends with `observation` after 35 seconds.
+fn phase_without_injection(observation: &StepObservation) -> soak_api::status::PhaseStatus {
+    let sleep = |name, duration| json!([{"name": name, "sleep": {"duration": duration}}]);
+    let mut world = World::new(json!({
+        "cycleTimeout": "60s",
+        "phases": [{"name": "work", "steps": sleep("a", "50s")}, {"name": "end", "finally": true, "steps": sleep("b", "5m")}],
+        "injections": [{"name": "fault", "phase": "work", "template": {}}],
+    }));
+    for _ in 0..200 {
+        world.outdated_steps.clear();
+        for (key, _) in world::live_attempts(&world.status()).into_iter().filter(|(key, _)| key.step == "fault") {
+            let is_known = world.step("fault").started_at < Some(world.now - TimeDelta::seconds(35));
+            world.outdated_steps.extend((!is_known).then(|| key.clone()));
+            world.step_observations.insert(key, if is_known { observation.clone() } else { StepObservation::Unknown });
+        }
+        let decision = world.next_decision();
+        world.perform_decision(decision, usize::MAX);
+        world.now += TimeDelta::seconds(1);
+    }
+    world.status().current_section.unwrap().phases.remove(0)
+}
+
+#[test]
+fn injection_that_was_never_created_does_not_succeed() {
+    let rejected = StepObservation::Rejected { reason: "QuotaExceeded".into(), message: "exceeded quota".into() };
+    for (observation, state, had_outage) in
+        [(StepObservation::Absent, StepState::Skipped, true), (rejected, StepState::Failed, false)]
+    {
+        let phase = phase_without_injection(&observation);
+        let fault = phase.steps.iter().find(|step| step.name == "fault").unwrap();
+        assert_eq!((fault.state, phase.had_outage), (state, had_outage), "{phase:#?}");
+        assert_eq!(phase.failure.is_some(), state == StepState::Failed, "{phase:#?}");
+    }
+}

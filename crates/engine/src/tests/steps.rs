@@ -715,3 +715,21 @@ fn failed_requests_make_duration_of_phase_unknown() {
         assert_eq!(world.next_decision().status.current_section.unwrap().phases[0].had_outage, expected);
     }
 }
+
+#[test]
+fn lost_attempt_does_not_count_toward_timeouts() {
+    for (phase, cycle) in [("20s", "1h"), ("1h", "20s")] {
+        for (sleep, expected) in [("5s", RunPhase::Succeeded), ("25s", RunPhase::Failed)] {
+            let steps = json!([pod("work"), {"name": "rest", "sleep": {"duration": sleep}}]);
+            let mut world =
+                World::new(json!({"cycleTimeout": cycle, "phases": [{"name": "p", "timeout": phase, "steps": steps}]}));
+            while world.status().current_section.is_none() {
+                world.reconcile_until_crash(1);
+            }
+            world.step_observations.insert(world.live_step(), StepObservation::Absent);
+            world.now += TimeDelta::seconds(35);
+            let status = world.run_for(HOUR);
+            assert_eq!(status.phase, expected, "{}", status.message);
+        }
+    }
+}
