@@ -157,3 +157,29 @@ async fn fault_whose_credentials_were_deleted_with_namespace_is_left_behind() {
     .await;
     wait_for("the reason in the log", || async { operator.read_log().contains("LeftBehind").then_some(()) }).await;
 }
+
+#[tokio::test]
+async fn outage_that_delays_revert_is_not_recovery_time() {
+    let namespace = Namespace::create("clusters").await;
+    let other = RemoteAccount::create(&namespace).await;
+    let mut proxy = TcpProxy::start(other.address()).await;
+    apply_secret(&namespace, &other.kubeconfig_through(&proxy)).await;
+    let _operator = start_operator(&namespace);
+    create_target(&namespace).await;
+    namespace
+        .apply(json!({"apiVersion": "soak.dev/v1alpha1", "kind": "FailureInjection", "metadata": {"name": "there"}, "spec": {
+            "serviceAccountName": "soak", "kubeconfigSecretRef": {"name": "hub-b"}, "duration": "10s",
+            "resource": {"manifest": {"apiVersion": "v1", "kind": "ConfigMap"}}}}))
+        .await;
+    let in_phase = async |phase| injections(&namespace).get("there").await.ok()?.status.filter(|it| it.phase == phase);
+    let deadline = wait_for("the fault", || in_phase(InjectionPhase::Injected)).await.deadline.unwrap();
+    proxy.stop().await;
+    wait_for("an overdue revert", || async {
+        in_phase(InjectionPhase::Reverting).await.filter(|_| (chrono::Utc::now() - deadline).num_seconds() > 12)
+    })
+    .await;
+    proxy.restart().await;
+    let status = wait_for("the recovery", || in_phase(InjectionPhase::Recovered)).await;
+    assert_eq!((status.had_outage, status.time_to_recover_seconds), (true, None), "{}", status.message);
+    namespace.delete().await;
+}
