@@ -250,7 +250,9 @@ fn update_alerts(
     active.sort_by(|a, b| (a.2.since, a.0, &a.1).cmp(&(b.2.since, b.0, &b.1)));
     for (index, subject, it) in active {
         let rule = &monitor.rules[index];
-        if !make_room(&mut list, rule.policy) {
+        let state =
+            if is_due(&monitor.name, rule, it.since, context) { AlertState::Firing } else { AlertState::Pending };
+        if !make_room(&mut list, importance(&rule.name, rule.policy, state)) {
             alerts.truncated = true;
             continue;
         }
@@ -308,10 +310,7 @@ fn update_alert(
             if it.since > watched_since {
                 alert.since = alert.since.max(it.since);
             }
-            // The condition may have ended since the last evaluation. A failed monitor is already evaluated again after its interval.
-            let due_at = alert.since + rule.hold_duration.as_chrono();
-            let is_confirmed = rule.hold_duration.is_zero() || rule.name == reason::MONITOR_FAILED;
-            if context.has_reached(due_at) && (is_confirmed || !request_evaluation(&alert.monitor, due_at, context)) {
+            if is_due(&alert.monitor, rule, alert.since, context) {
                 alert.state = AlertState::Firing;
                 alert.fired_at = Some(context.now);
                 alert.cause.clone_from(&it.cause);
@@ -329,6 +328,14 @@ fn update_alert(
         }
         (AlertState::Resolved, _) => {}
     }
+}
+
+/// Returns whether a condition has been true for long enough to fire its alert.
+fn is_due(monitor: &str, rule: &RulePlan, since: DateTime<Utc>, context: &mut Context<'_>) -> bool {
+    // The condition may have ended since the last evaluation. A failed monitor is already evaluated again after its interval.
+    let due_at = since + rule.hold_duration.as_chrono();
+    let is_confirmed = rule.hold_duration.is_zero() || rule.name == reason::MONITOR_FAILED;
+    context.has_reached(due_at) && (is_confirmed || !request_evaluation(monitor, due_at, context))
 }
 
 fn resolve_alert(alert: &mut Alert, context: &mut Context<'_>) {
@@ -355,14 +362,28 @@ fn monitor_status<'a>(alerts: &'a mut Alerts, name: &str) -> &'a mut MonitorStat
     &mut alerts.monitors[at]
 }
 
-/// Returns whether the list has room for an alert with this policy. If it is full, removes the oldest of the least important alerts.
-fn make_room(list: &mut Vec<Alert>, policy: AlertPolicy) -> bool {
+/// Order in which a full list keeps alerts. The first field counts most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Importance {
+    affects_verdict: bool,
+    policy: AlertPolicy,
+    is_unresolved: bool,
+}
+
+fn importance(rule: &str, policy: AlertPolicy, state: AlertState) -> Importance {
+    // A resolved alert can still fail its cycle. A pending alert fires in time even if it is not in the list.
+    let affects_verdict = policy != AlertPolicy::Record && state != AlertState::Pending
+        || rule == reason::MONITOR_FAILED && state == AlertState::Firing;
+    Importance { affects_verdict, policy, is_unresolved: state != AlertState::Resolved }
+}
+
+/// Returns whether the list has room for a new alert. If it is full, removes the oldest of the least important alerts.
+fn make_room(list: &mut Vec<Alert>, new: Importance) -> bool {
     if list.len() < MAX_ALERTS {
         return true;
     }
-    // Even resolved alerts can fail a cycle, so the policy counts first.
-    let importance = list.iter().map(|alert| (alert.policy, alert.state != AlertState::Resolved));
-    let least = importance.zip(0..).min().filter(|(importance, _)| *importance < (policy, true));
+    let stored = list.iter().map(|alert| importance(&alert.alert, alert.policy, alert.state));
+    let least = stored.zip(0..).min().filter(|(least, _)| *least < new);
     least.map(|(_, at)| list.remove(at)).is_some()
 }
 

@@ -69,18 +69,21 @@ fn finished_cycle_keeps_latest_resolved_alerts() {
 fn resolved_alerts_with_policy_record_are_removed_first() {
     let mut list = vec![alert("P", Pending, "Record"), alert("A", Resolved, "FailCycle")];
     list.push(alert("B", Resolved, "Record"));
-    assert!(make_room(&mut list, AlertPolicy::FailCycle));
+    assert!(make_room(&mut list, importance("High", AlertPolicy::FailCycle, Firing)));
     assert_eq!(list.len(), 3, "the list is not full");
     while list.len() < MAX_ALERTS {
         list.push(alert("F", Firing, "Record"));
     }
     for remaining in [&["P", "A", "F"][..], &["A", "F", "F"]] {
-        assert!(make_room(&mut list, AlertPolicy::FailCycle));
+        assert!(make_room(&mut list, importance("High", AlertPolicy::FailCycle, Firing)));
         let names: Vec<&str> = list.iter().take(3).map(|alert| alert.alert.as_str()).collect();
         assert_eq!((names, list.len()), (remaining.to_vec(), MAX_ALERTS - 1));
         list.push(alert("F", Firing, "Record"));
     }
-    assert!(!make_room(&mut list, AlertPolicy::Record), "pending and firing alerts are kept");
+    assert!(
+        !make_room(&mut list, importance("High", AlertPolicy::Record, Firing)),
+        "pending and firing alerts are kept"
+    );
     assert_eq!(list.len(), MAX_ALERTS);
 }
 

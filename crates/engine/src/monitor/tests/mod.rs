@@ -489,3 +489,20 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn pending_alerts_do_not_displace_alert_that_fails_cycle() {
+    let monitor = |name, hold| {
+        let rule = json!({"name": name, "when": "value > 10.0", "for": hold, "policy": "FailCycle"});
+        json!({"name": name, "interval": "1s", "promql": {"url": "http://p", "query": "q"}, "alerts": [rule]})
+    };
+    let names: Vec<String> = (0..=MAX_ALERTS).map(|number| format!("s{number}")).collect();
+    let subjects: Vec<(&str, f64)> = names.iter().map(|name| (name.as_str(), 11.0)).collect();
+    let mut world = start(json!({"monitors": [monitor("errors", "2s"), monitor("pods", "1m")]}));
+    world.evaluate_subjects(1, 1, &subjects);
+    for (seconds, value) in [(2, 11.0), (4, 11.0), (5, 1.0)] {
+        world.evaluate(seconds, Some(value));
+    }
+    world.evaluate_subjects(6, 1, &subjects);
+    assert!(world.alerts().contains(&("errors", Resolved)), "{:?}", world.alerts());
+}
