@@ -178,14 +178,10 @@ impl RunCache {
         self.inner.lock().latest = Some(Arc::new(stored));
     }
 
-    /// Drops the run after an error, so that the next reconcile uses the version of the watch.
-    ///
-    /// Also removes the result of a validation that has to be repeated. Otherwise, an outage of the API server could
-    /// end a run that waits for a permission or an object.
+    /// Removes the result of a validation that has to be repeated. Otherwise, an outage of the API server could end a run that waits
+    /// for a permission or an object.
     pub fn record_error(&self) {
-        let mut inner = self.inner.lock();
-        inner.latest = None;
-        inner.validation.take_if(|(_, answer)| matches!(answer, Validation::NotYet { .. }));
+        self.inner.lock().validation.take_if(|(_, answer)| matches!(answer, Validation::NotYet { .. }));
     }
 
     /// Returns the cached observations. Includes the result of the validation only if it applies to `key`.
@@ -634,5 +630,15 @@ mod tests {
         }
         let delay = cache.next_retry(decided_at).unwrap();
         assert!(delay < Duration::from_secs(10), "{delay:?}");
+    }
+
+    #[test]
+    fn error_does_not_bring_back_older_run() {
+        let metadata = |version: &str| ObjectMeta { resource_version: Some(version.into()), ..ObjectMeta::default() };
+        let cache = RunCache::default();
+        let spec = serde_json::from_str(r#"{"serviceAccountName": "soak"}"#).unwrap();
+        cache.record_write(Arc::new(SoakRun { metadata: metadata("2"), spec, status: None }));
+        cache.record_error();
+        assert!(cache.latest(&metadata("1")).is_some());
     }
 }

@@ -256,6 +256,10 @@ impl RunReconciler<'_> {
                 Effect::EmitEvent(event) => Some(event),
                 _ => None,
             }));
+            // Only the next round starts the monitors, or moves them to their new clusters.
+            let is_same = |old: &SoakRunStatus| (old.started_at, &old.roles) == (status.started_at, &status.roles);
+            let mut has_changed =
+                plan.is_ok_and(|plan| !plan.monitors.is_empty()) && !self.run.status.as_ref().is_none_or(is_same);
             self.set_status(status);
             if finalizer.is_some() || !effects.iter().all(|effect| self.is_read_only(effect)) {
                 self.store_status().await?;
@@ -263,7 +267,6 @@ impl RunReconciler<'_> {
             if effects.iter().any(|effect| matches!(effect, Effect::StartStep(_)) && !self.is_read_only(effect)) {
                 self.refresh_intents().await?;
             }
-            let mut has_changed = false;
             if let Some(present) = finalizer {
                 if !self.change_finalizer(present).await? {
                     return Ok(forget_run(self.ctx, &self.run));
