@@ -86,6 +86,8 @@ struct ScheduledRun {
     finished_at: Option<DateTime<Utc>>,
     history: History,
     aborting: bool,
+    /// Whether the run has finished, but its next run attempt is about to start.
+    awaits_rerun: bool,
 }
 
 /// Object as the API server returns it.
@@ -106,6 +108,7 @@ struct SelectedFields {
     reason: Value,
     finished_at: Value,
     abort: Value,
+    rerun_token: Value,
 }
 
 impl RawJson {
@@ -128,11 +131,14 @@ impl From<Received> for CachedRun {
 
 impl ScheduledRun {
     fn of(metadata: &ReadMetadata, spec: &RawJson, status: &SelectedFields, phase: RunPhase) -> Self {
+        let spec = spec.read_fields();
+        let [requested, current] = [&spec, status].map(|it| it.rerun_token.as_str().unwrap_or_default());
         Self {
             scheduled_at: metadata.annotations.scheduled_at.as_ref().and_then(|at| at.parse().ok()),
             finished_at: status.finished_at.as_str().and_then(|at| at.parse().ok()),
             history: History::of(phase, status.reason.as_str().unwrap_or_default()),
-            aborting: spec.read_fields().abort == true,
+            aborting: spec.abort == true,
+            awaits_rerun: phase.is_final() && requested != current,
         }
     }
 }
@@ -151,7 +157,7 @@ impl CachedRun {
         Some(RunObservation {
             name: self.metadata.name.clone().unwrap_or_default(),
             uid: self.metadata.uid.clone().unwrap_or_default(),
-            phase: self.phase,
+            phase: if schedule.awaits_rerun { RunPhase::Pending } else { self.phase },
             created_at: created.and_then(|at| DateTime::from_timestamp(at.0.as_second(), 0)).unwrap_or_default(),
             finished_at: schedule.finished_at,
             scheduled_at: schedule.scheduled_at,
@@ -407,5 +413,17 @@ mod tests {
         let finalizers: Value = (0..100_000).map(|number| format!("a/{number}")).chain([FINALIZER.into()]).collect();
         let run: CachedRun = serde_json::from_str(&format!(r#"{{"metadata":{{"finalizers":{finalizers}}}}}"#)).unwrap();
         assert_eq!(run.metadata.finalizers.unwrap(), ["a/0", FINALIZER]);
+    }
+
+    #[test]
+    fn run_is_active_for_schedule_between_attempts() {
+        let owner = json!({"apiVersion": "soak.dev/v1alpha1", "kind": "SoakSchedule", "name": "s", "uid": "s", "controller": true});
+        for (token, expected) in [("1", RunPhase::Aborted), ("2", RunPhase::Pending)] {
+            let run = json!({
+                "metadata": {"name": "a", "ownerReferences": [owner]},
+                "spec": {"rerunToken": token}, "status": {"phase": "Aborted", "rerunToken": "1"},
+            });
+            assert_eq!(serde_json::from_value::<CachedRun>(run).unwrap().observation().unwrap().phase, expected);
+        }
     }
 }
