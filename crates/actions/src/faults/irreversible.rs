@@ -58,12 +58,18 @@ fn count_old_pods(workload: &Value) -> u64 {
     all.saturating_sub(updated)
 }
 
-/// Returns whether a fault or its revert can delete pods of an earlier template that the workload would not create again.
+/// Returns whether a fault deletes pods of an earlier template that the workload would not create again.
 fn loses_old_pods(kind: (&str, &str), workload: &Value, revert: &RevertAction) -> bool {
-    let is_scaling = |field: &FieldChange| field.path == "/spec/replicas" && !is_unchanged(field);
+    let count = |value: &Option<Value>| value.as_ref().and_then(Value::as_u64);
+    let scales_down = |it: &&FieldChange| it.path == "/spec/replicas" && count(&it.after) < count(&it.before);
     let restored = match revert {
-        // Pods below a partition return with their earlier template.
-        RevertAction::Fields { fields, .. } if fields.iter().any(is_scaling) => partition(workload).unwrap_or(0),
+        RevertAction::Fields { fields, .. } => match fields.iter().find(scales_down).map(|it| count(&it.after)) {
+            None => return false,
+            // Without pods, a StatefulSet treats its rollout as finished.
+            Some(Some(0)) => 0,
+            // Pods below a partition return with their earlier template.
+            Some(_) => partition(workload).unwrap_or(0),
+        },
         RevertAction::Restore { .. } => 0,
         _ => return false,
     };
@@ -316,7 +322,8 @@ mod tests {
 
     #[test]
     fn scaling_and_deletion_wait_for_rollout() {
-        let scale = json!({"type": "Fields", "fields": [{"path": "/spec/replicas", "before": 2, "after": 1}]});
+        let [stop, scale, grow] = [0, 1, 3]
+            .map(|it| json!({"type": "Fields", "fields": [{"path": "/spec/replicas", "before": 2, "after": it}]}));
         let restore = json!({"type": "Restore", "manifest": {}});
         for (kind, revert, updated, revision, partition, waits) in [
             ("Deployment", &scale, 1, "old", 0, true),
@@ -324,6 +331,8 @@ mod tests {
             ("StatefulSet", &scale, 1, "old", 0, true),
             ("StatefulSet", &scale, 1, "new", 0, false),
             ("StatefulSet", &scale, 1, "old", 1, false),
+            ("Deployment", &grow, 1, "old", 0, false),
+            ("StatefulSet", &stop, 1, "old", 1, true),
             ("StatefulSet", &restore, 1, "old", 1, true),
         ] {
             let target = json!({"apiVersion": "apps/v1", "kind": kind, "name": "a"});
