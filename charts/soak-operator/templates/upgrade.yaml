@@ -6,14 +6,15 @@ operator don't share a lease, so both would execute steps.
 `helm template` skips this check, because `lookup` returns nothing without a cluster.
 */}}
 {{- $name := include "soak-operator.fullname" . }}
-{{- $deployed := lookup "apps/v1" "Deployment" .Release.Namespace $name }}
+{{- $named := lookup "apps/v1" "Deployment" .Release.Namespace $name }}
+{{- $deployed := list }}
 {{- range (lookup "apps/v1" "Deployment" .Release.Namespace "").items }}
 {{- $labels := default (dict) .metadata.labels }}
 {{- if and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (eq (get $labels "app.kubernetes.io/part-of") "soak-operator") }}
-{{- $deployed = default . $deployed }}
+{{- $deployed = append $deployed . }}
 {{- end }}
 {{- end }}
-{{- with $deployed }}
+{{- range ternary $deployed (list $named) (empty $named) }}
 {{- $before := dict }}
 {{- range .spec.template.spec.containers }}
 {{- range .env }}
