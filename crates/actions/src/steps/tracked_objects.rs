@@ -86,6 +86,9 @@ pub async fn delete_tracked_object(
     if label(label::RUN_ATTEMPT).is_some_and(|attempt| is_newer_than_status(status, attempt, label(label::CYCLE))) {
         return DeleteResult::NotOwned;
     }
+    if let Some(message) = describe_unreverted_fault(tracked, &object.data["status"], status) {
+        return DeleteResult::Deleting { message };
+    }
     if meta.deletion_timestamp.is_some() {
         let finalizers = meta.finalizers.as_deref().unwrap_or_default();
         let message = if finalizers.is_empty() {
@@ -93,9 +96,6 @@ pub async fn delete_tracked_object(
         } else {
             format!("waiting for finalizers: {}", finalizers.join(", "))
         };
-        return DeleteResult::Deleting { message };
-    }
-    if let Some(message) = describe_unreverted_fault(tracked, &object.data["status"], status) {
         return DeleteResult::Deleting { message };
     }
     match target.delete_by_uid(uid(&object), None).await {
