@@ -345,11 +345,16 @@ pub(super) fn stop(input: &StepInput<'_>, step: &mut StepStatus, context: &mut C
     }
 }
 
-/// Skips a step whose phase ends before the step has started. If a rejection or an unreachable cluster has prevented an injection, the
+/// Skips a step whose phase ends before the step has started. If failed requests or an unreachable cluster have prevented an injection, the
 /// step fails, because the phase has not tested the fault.
 fn finish_unstarted(input: &StepInput<'_>, step: &mut StepStatus, context: &Context<'_>) {
     skip(step);
-    let is_blocked = step.blocked_at.is_some_and(|since| since + USUAL_INJECT_TIME <= context.now);
+    // A restart of the operator or a single failed request must not fail the phase.
+    let mut lost = step.previous_attempts.iter().filter(|attempt| {
+        attempt.reason == reason::ATTEMPT_LOST && Some(attempt.started_at) > context.observations.since
+    });
+    let failing_since = lost.next().filter(|_| step.lost_attempts > 1 && lost.next().is_some()).map(|it| it.started_at);
+    let is_blocked = step.blocked_at.or(failing_since).is_some_and(|since| since + USUAL_INJECT_TIME <= context.now);
     if is_blocked && input.cause.is_none() && matches!(input.plan.action, Action::Inject(_)) {
         let message = format!("the fault was not injected before the phase ended{}", describe_last_status(step));
         fail(step, reason::INJECTION_FAILED, &message, context.now);

@@ -264,6 +264,12 @@ impl InjectionMachine<'_> {
     /// Ends an injection that was aborted before it started. If it was due, keeps the reason why it could not start.
     fn abort_pending(&mut self) {
         let mut message = "The injection was aborted before it started".to_owned();
+        // If another cluster hangs, the search for targets has no result yet.
+        let due_at = self.status.queued_at.max(self.injection.spec.start_at).max(self.observations.resumed_at);
+        let is_overdue = due_at.is_some_and(|at| at + USUAL_INJECT_TIME <= self.now);
+        if is_overdue && self.injection.spec.kubeconfig_secret_ref.is_some() && !self.is_blocked() {
+            self.set_message(reason::CLUSTER_UNREACHABLE, "the cluster did not respond in time");
+        }
         if self.is_blocked() {
             self.status.failure_message = text::cut(&format!("{}: {}", self.status.reason, self.status.message), 1_024);
             message = format!("{message}; it was waiting because of {}", self.status.failure_message);

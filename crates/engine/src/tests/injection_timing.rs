@@ -141,11 +141,11 @@ fn downtime_does_not_count_as_time_to_delete_object() {
 }
 
 /// Returns the phase of a cycle in which each attempt to create the injection ends with `observation` after 35 seconds.
-fn phase_without_injection(observation: &StepObservation) -> soak_api::status::PhaseStatus {
+fn phase_without_injection(duration: &str, observation: &StepObservation) -> soak_api::status::PhaseStatus {
     let sleep = |name, duration| json!([{"name": name, "sleep": {"duration": duration}}]);
     let mut world = World::new(json!({
         "cycleTimeout": "60s",
-        "phases": [{"name": "work", "steps": sleep("a", "50s")}, {"name": "end", "finally": true, "steps": sleep("b", "5m")}],
+        "phases": [{"name": "work", "steps": sleep("a", duration)}, {"name": "end", "finally": true, "steps": sleep("b", "5m")}],
         "injections": [{"name": "fault", "phase": "work", "template": {}}],
     }));
     for _ in 0..200 {
@@ -165,12 +165,14 @@ fn phase_without_injection(observation: &StepObservation) -> soak_api::status::P
 #[test]
 fn injection_that_was_never_created_does_not_succeed() {
     let rejected = StepObservation::Rejected { reason: "QuotaExceeded".into(), message: "exceeded quota".into() };
-    for (observation, state, had_outage) in
-        [(StepObservation::Absent, StepState::Skipped, true), (rejected, StepState::Failed, false)]
-    {
-        let phase = phase_without_injection(&observation);
+    for (duration, observation, state) in [
+        ("20s", StepObservation::Absent, StepState::Skipped),
+        ("50s", StepObservation::Absent, StepState::Failed),
+        ("50s", rejected, StepState::Failed),
+    ] {
+        let phase = phase_without_injection(duration, &observation);
         let fault = phase.steps.iter().find(|step| step.name == "fault").unwrap();
-        assert_eq!((fault.state, phase.had_outage), (state, had_outage), "{phase:#?}");
+        assert_eq!((fault.state, phase.had_outage), (state, true), "{phase:#?}");
         assert_eq!(phase.failure.is_some(), state == StepState::Failed, "{phase:#?}");
     }
 }

@@ -176,7 +176,9 @@ pub struct InjectionObservations {
     /// Time at which the condition in `spec.effect` was true.
     pub effect_observed_at: Option<DateTime<Utc>>,
     pub recovery: RecoveryState,
-    /// Latest time at which the operator was not running, could not watch its cluster, or had no credentials to check the recovery.
+    /// Latest time at which the operator was not running or could not watch its cluster.
+    pub resumed_at: Option<DateTime<Utc>>,
+    /// Later of `resumed_at` and the latest failure of a request that the injection needs.
     pub interrupted_at: Option<DateTime<Utc>>,
     /// Description of another injection whose fault affected a target during the recovery, see [`find_overlap`](super::find_overlap).
     pub overlapping_injection: Option<String>,

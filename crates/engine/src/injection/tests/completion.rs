@@ -722,3 +722,18 @@ fn late_restore_is_outage_only_after_failed_request() {
         assert_eq!((status.phase, status.had_outage), (InjectionPhase::Recovered, has_failed));
     }
 }
+
+#[test]
+fn injection_that_waits_for_hanging_cluster_reports_failure() {
+    for (seconds, has_restarted, fails) in [(20, false, true), (2, false, false), (20, true, false)] {
+        let mut world = World::new(&json!({"duration": "10s", "kubeconfigSecretRef": {"name": "b"}}));
+        world.injection.metadata.finalizers = Some(vec![soak_api::names::FINALIZER.into()]);
+        world.has_finalizer = true;
+        world.injection.status = Some(world.decide(&InjectionObservations::default()).status);
+        world.advance_time(TimeDelta::seconds(seconds));
+        world.apply(Event::Abort);
+        let resumed_at = has_restarted.then_some(world.now);
+        let status = world.decide(&InjectionObservations { resumed_at, ..InjectionObservations::default() }).status;
+        assert_eq!((status.phase, !status.failure_message.is_empty()), (InjectionPhase::Skipped, fails));
+    }
+}
