@@ -42,6 +42,7 @@ fn record(run: &RunRef, cycle: u32, log: &str) -> CycleRecord {
         outcome: Some(Outcome::Succeeded),
         failure: None,
         was_suspended: false,
+        delayed_at: None,
         had_outage: false,
         steps: vec![step; 64],
     };

@@ -63,7 +63,7 @@ fn limit_all<'a>(times: impl IntoIterator<Item = &'a mut Option<DateTime<Utc>>>,
 fn correct_phase(plan: &PhasePlan, phase: &mut PhaseStatus, now: DateTime<Utc>) {
     limit(&mut phase.first_started_at, now);
     limit(&mut phase.started_at, now);
-    limit_all([&mut phase.finished_at], now);
+    limit_all([&mut phase.finished_at, &mut phase.delayed_at], now);
     if let (Some(deadline), Some(timeout)) = (&mut phase.deadline, plan.timeout) {
         limit(deadline, now + timeout.as_chrono());
     }

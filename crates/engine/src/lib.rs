@@ -20,6 +20,7 @@ mod hold;
 mod mutex;
 mod notifications;
 mod objects;
+mod outages;
 mod phase;
 mod records;
 mod run;

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
-    Context, clusters, monitor, objects,
+    Context, clusters, monitor, objects, outages,
     step::{self, StepInput},
 };
 use soak_api::{
     names::reason,
     status::{Failure, Outcome, PhaseStatus, StepState, StepStatus, TrackedObject},
-    step::{Action, StartBehavior},
+    step::Action,
 };
 use soak_plan::{
     StepKey, StepObservation,
@@ -60,6 +60,7 @@ pub(super) fn new(plan: &PhasePlan, at: DateTime<Utc>) -> PhaseStatus {
         failure: None,
         was_suspended: false,
         had_outage: false,
+        delayed_at: None,
         steps: plan
             .steps
             .iter()
@@ -75,7 +76,7 @@ pub(super) fn start_retry(plan: &PhasePlan, phase: &mut PhaseStatus, at: DateTim
     phase.started_at = at;
     phase.deadline = plan.timeout.map(|timeout| at + timeout.as_chrono());
     let failure = phase.failure.take().filter(|_| phase.steps.iter().all(|status| status.state != StepState::Failed));
-    (phase.finished_at, phase.outcome) = (None, None);
+    (phase.finished_at, phase.outcome, phase.delayed_at) = (None, None, None);
     for status in &mut phase.steps {
         match (status.state, &failure) {
             (StepState::Failed, _) => step::record_failed_attempt(status, failed_at),
@@ -107,15 +108,6 @@ pub(super) fn advance(
     let before = section.evaluates_expressions.then(|| phase.steps.clone());
     for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps).filter(|(_, status)| status.state.is_live()) {
         let input = section.step_input(plan, step_plan, phase.failure.as_ref());
-        phase.had_outage |= match context.observations.steps.get(&attempt_key(plan, status, &section.key)) {
-            Some(StepObservation::Finished(result)) => result.had_outage,
-            // A request has failed, unless the operator has deleted the object to stop the step.
-            Some(StepObservation::Absent) => {
-                !step_plan.action.is_internal()
-                    && (status.state == StepState::Active || step_plan.timing.is_some() && !status.has_started)
-            }
-            _ => false,
-        };
         step::observe(&input, status, context);
         if status.state == StepState::Succeeded {
             objects::mark_deleted(&input, status, tracked, context);
@@ -392,8 +384,6 @@ fn check_timeout(
     // Deadlines do not apply to a suspended run. They are extended when it resumes.
     if let Some(deadline) = phase.deadline.filter(|_| !section.suspended)
         && context.has_reached(deadline)
-        && let deadline = deadline + lost_time(plan, phase, phase.started_at, &section.key, context)
-        && context.has_reached(deadline)
         && !may_have_finished(plan, phase, deadline, &section.key, context)
     {
         let limit = plan.timeout.map_or_else(String::new, |timeout| timeout.to_string());
@@ -401,32 +391,6 @@ fn check_timeout(
         return Some(timeout_failure(&message, Some(phase), context));
     }
     None
-}
-
-/// Returns the time for which a phase has waited for lost attempts after `since`. This time doesn't count toward timeouts, because the
-/// system under test is not the cause.
-pub(super) fn lost_time(
-    plan: &PhasePlan,
-    phase: &PhaseStatus,
-    since: DateTime<Utc>,
-    section: &StepKey,
-    context: &Context<'_>,
-) -> TimeDelta {
-    let of_step = |index: usize| {
-        let (step_plan, step) = (&plan.steps[index], phase.steps.get(index)?);
-        // A phase waits for an entry in `injections` only while stopping it.
-        let since = if step_plan.timing.is_some() { step.stop_requested_at? } else { since };
-        // The timeout of a section is checked before the status has the lost attempt.
-        let is_lost = step.state.is_live()
-            && !step.has_started
-            && step_plan.action.start_behavior() == StartBehavior::StartsWorkload
-            && context.observations.steps.get(&attempt_key(plan, step, section)) == Some(&StepObservation::Absent);
-        let current = step.started_at.filter(|_| is_lost).map(|at| (at, context.now));
-        let previous = step.previous_attempts.iter().filter(|attempt| attempt.reason == reason::ATTEMPT_LOST);
-        let periods = previous.map(|attempt| (attempt.started_at, attempt.finished_at)).chain(current);
-        Some(periods.map(|(from, to)| to.max(since) - from.max(since)).sum::<TimeDelta>())
-    };
-    plan.groups.iter().filter_map(|group| group.steps.clone().filter_map(of_step).max()).sum()
 }
 
 /// Returns whether all steps of a phase have finished before a deadline that has passed. While the operator doesn't know this after a
@@ -438,7 +402,9 @@ pub(super) fn may_have_finished(
     section: &StepKey,
     context: &mut Context<'_>,
 ) -> bool {
-    if phase.steps.iter().any(|step| step.state.is_live() && step::delays_timeout(step, deadline, context)) {
+    if outages::delays_timeout(phase, deadline, context)
+        || phase.steps.iter().any(|step| step.state.is_live() && step::delays_timeout(step, deadline, context))
+    {
         return true;
     }
     let has_finished = |step: &StepStatus| {
@@ -473,7 +439,7 @@ fn observed_steps<'a>(plan: &'a PhasePlan, phase: &'a PhaseStatus) -> impl Itera
 }
 
 /// Returns the key of a step's current attempt.
-fn attempt_key(plan: &PhasePlan, step: &StepStatus, section: &StepKey) -> StepKey {
+pub(super) fn attempt_key(plan: &PhasePlan, step: &StepStatus, section: &StepKey) -> StepKey {
     StepKey { phase: plan.name.clone(), step: step.name.clone(), attempt: step.attempt, ..section.clone() }
 }
 
@@ -513,16 +479,15 @@ fn find_blocker(phase: &PhaseStatus, context: &Context<'_>) -> Option<Blocker> {
         let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
         Blocker { message: format!("step {} was still {state}{detail}", step.name), is_outage: outage.is_some() }
     };
-    if let Some(step) = phase.steps.iter().find(|step| step.lost_attempts > 0 && step.state == StepState::Waiting) {
-        return Some(Blocker { message: format!("the operator could not start step {}", step.name), is_outage: true });
-    }
     let unfinished =
         phase.steps.iter().filter(|step| step.state.is_live() || is_waiting(step) && !step.state.is_final());
     // A phase doesn't wait for a background step that is ready.
     let (ready, awaited): (Vec<_>, Vec<_>) = unfinished.partition(|step| step.ready && step.state.is_live());
     let awaited = awaited.into_iter().map(|step| {
-        find_late_result(step, context)
-            .unwrap_or_else(|| describe(step, step::describe_unreachable_cluster(step, context)))
+        find_late_result(step, context).unwrap_or_else(|| {
+            let delay = phase.delayed_at.map(|_| "the operator could not start it".to_owned());
+            describe(step, step::describe_unreachable_cluster(step, context).or(delay))
+        })
     });
     let blocker = awaited
         .min_by_key(|blocker| blocker.is_outage)

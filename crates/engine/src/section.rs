@@ -3,7 +3,7 @@
 use chrono::{SubsecRound, TimeDelta};
 
 use super::{
-    Context, backoff, faults, hold, monitor, objects,
+    Context, backoff, faults, hold, monitor, objects, outages,
     phase::{self, SectionContext},
     records, run, step, totals,
 };
@@ -40,9 +40,6 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     if section.outcome.is_none() {
         restart_cleanup_timeout(plan, &mut section, context);
         objects::keep_unreverted_injections(status, context);
-        if let Some((phase, resumed_at)) = section.phases.last_mut().zip(context.resumed_at()) {
-            phase.had_outage |= phase.first_started_at < resumed_at.trunc_subsecs(3);
-        }
         let scope = match current_phase(plan.section(section.section), &section) {
             // The variables take longer to create than all other parts of a decision.
             Some(phase) if phase.evaluates_expressions() => {
@@ -103,6 +100,7 @@ fn advance_phases(
         step: String::new(),
         attempt: 0,
     };
+    outages::record(plans, section, &key, status.suspended_at.is_some(), context);
     let cause = stop_reason(plan, section, &key, status, context);
     let Some(phase_plan) = current_phase(plans, section) else {
         // The spec was changed, and no longer has the phase, so the result of its steps is unknown.
@@ -221,17 +219,9 @@ fn stop_reason(
     if status.suspended_at.is_some() || !context.has_reached(section.deadline) {
         return None;
     }
-    let lost_times = section.phases.iter().filter_map(|phase| {
-        let plan = plans.iter().find(|plan| plan.name == phase.name && plan.finally == in_finally)?;
-        Some(phase::lost_time(plan, phase, section.started_at, key, context))
-    });
-    let deadline = section.deadline + lost_times.sum::<TimeDelta>();
-    if !context.has_reached(deadline) {
-        return None;
-    }
     let current =
         current_phase(plans, section).zip(section.phases.last().filter(|it| it.outcome != Some(Outcome::Failed)));
-    if current.is_some_and(|(plan, phase)| phase::may_have_finished(plan, phase, deadline, key, context)) {
+    if current.is_some_and(|(plan, phase)| phase::may_have_finished(plan, phase, section.deadline, key, context)) {
         return None;
     }
     let name = match section.section {

@@ -167,7 +167,7 @@ pub(super) fn describe_unreachable_cluster(step: &StepStatus, context: &Context<
 }
 
 /// Returns why the cluster on which a step has started is no longer available.
-fn describe_lost_cluster(step: &StepStatus, context: &Context<'_>) -> Option<String> {
+pub(super) fn describe_lost_cluster(step: &StepStatus, context: &Context<'_>) -> Option<String> {
     let name = step.cluster.as_deref()?;
     let cluster = context.observations.clusters.get(name)?;
     if !cluster.reachable {

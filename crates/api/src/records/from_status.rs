@@ -89,6 +89,7 @@ fn phase_record(phase: &PhaseStatus, logs: &BTreeMap<String, LogTail>) -> PhaseR
         outcome,
         failure,
         was_suspended,
+        delayed_at: _,
         had_outage,
         steps,
     } = phase;

@@ -100,6 +100,7 @@ pub(super) fn section() -> SectionStatus {
         outcome,
         failure: (outcome != Some(Outcome::Succeeded)).then(failure),
         was_suspended: false,
+        delayed_at: None,
         had_outage: false,
         steps,
     };

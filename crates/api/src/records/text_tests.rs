@@ -204,6 +204,7 @@ fn built(shape: &SectionShape) -> CycleRecord {
     let phases = steps.chunks(256_usize.div_ceil(shape.phases)).map(|steps| PhaseStatus {
         failure: Some(failure.clone()),
         was_suspended: false,
+        delayed_at: None,
         had_outage: false,
         steps: steps.to_vec(),
         ..template.clone()

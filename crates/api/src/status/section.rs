@@ -258,6 +258,9 @@ pub struct PhaseStatus {
     /// Whether the run was suspended before all steps of the phase had started.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_suspended: bool,
+    /// Time since which the phase has waited only for steps that the operator can't start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delayed_at: Option<DateTime<Utc>>,
     /// Whether the operator was down or could not reach its API server during the phase.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub had_outage: bool,

@@ -398,6 +398,7 @@ mod tests {
             outcome: None,
             failure: None,
             was_suspended: false,
+            delayed_at: None,
             had_outage: false,
             steps: vec![step("load", StepState::Active), step("roll", StepState::Succeeded)],
         };

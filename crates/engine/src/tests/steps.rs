@@ -706,7 +706,12 @@ fn job_that_exceeded_its_timeout_during_downtime_fails() {
 #[test]
 fn failed_requests_make_duration_of_phase_unknown() {
     let finished = |had_outage| StepObservation::Finished(StepResult { had_outage, ..StepResult::succeeded() });
-    for (observation, expected) in [(StepObservation::Absent, true), (finished(true), true), (finished(false), false)] {
+    for (observation, expected) in [
+        (StepObservation::Absent, true),
+        (StepObservation::ResultUnknown, true),
+        (finished(true), true),
+        (finished(false), false),
+    ] {
         let mut world = World::new(spec_with_steps(json!([{"name": "fault", "inject": {"template": {}}}])));
         while world.status().current_section.is_none() {
             world.reconcile_until_crash(1);
@@ -717,19 +722,31 @@ fn failed_requests_make_duration_of_phase_unknown() {
 }
 
 #[test]
-fn lost_attempt_does_not_count_toward_timeouts() {
+fn delayed_start_does_not_count_toward_timeouts() {
+    let sleep = |duration| json!({"name": "rest", "sleep": {"duration": duration}});
+    let late = StepObservation::Finished(StepResult::succeeded());
     for (phase, cycle) in [("20s", "1h"), ("1h", "20s")] {
-        for (sleep, expected) in [("5s", RunPhase::Succeeded), ("25s", RunPhase::Failed)] {
-            let steps = json!([pod("work"), {"name": "rest", "sleep": {"duration": sleep}}]);
-            let mut world =
-                World::new(json!({"cycleTimeout": cycle, "phases": [{"name": "p", "timeout": phase, "steps": steps}]}));
+        for (steps, result, expected) in [
+            (json!([pod("work"), sleep("5s")]), &StepObservation::Absent, RunPhase::Succeeded),
+            (json!([pod("work"), sleep("5s")]), &late, RunPhase::Succeeded),
+            (json!([pod("work"), sleep("25s")]), &late, RunPhase::Failed),
+            (json!([{"name": "both", "parallel": [pod("work"), sleep("25s")]}]), &late, RunPhase::Failed),
+        ] {
+            let phases = json!([{"name": "p", "timeout": phase, "steps": steps}]);
+            let mut world = World::new(json!({"cycleTimeout": cycle, "phases": phases}));
             while world.status().current_section.is_none() {
                 world.reconcile_until_crash(1);
             }
-            world.step_observations.insert(world.live_step(), StepObservation::Absent);
-            world.now += TimeDelta::seconds(35);
+            let (key, _) = world::live_attempts(&world.status()).remove(0);
+            world.step_observations.insert(key.clone(), StepObservation::Unknown);
+            for _ in 0..35 {
+                world.now += TimeDelta::seconds(1);
+                world.run.status = Some(world.next_decision().status);
+            }
+            assert!(world.status().current_section.unwrap().phases[0].had_outage);
+            world.step_observations.insert(key, result.clone());
             let status = world.run_for(HOUR);
-            assert_eq!(status.phase, expected, "{}", status.message);
+            assert_eq!(status.phase, expected, "{steps}: {}", status.message);
         }
     }
 }

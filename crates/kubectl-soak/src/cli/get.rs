@@ -475,6 +475,7 @@ mod tests {
             outcome,
             failure: None,
             was_suspended: false,
+            delayed_at: None,
             had_outage: false,
             steps,
         };

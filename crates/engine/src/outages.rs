@@ -1,0 +1,119 @@
+//! Influence of downtime and failed requests on the duration and the timeouts of a phase. The system under test is not their cause.
+
+use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
+
+use super::{Context, phase::attempt_key, step};
+use soak_api::{
+    names::reason,
+    status::{PhaseStatus, SectionStatus, StepState, StepStatus},
+    step::Action,
+};
+use soak_plan::{
+    StepKey, StepObservation,
+    plan::{PhasePlan, StepPlan},
+};
+
+/// Time within which a step usually starts. A longer delay counts as an outage.
+const USUAL_START_TIME: TimeDelta = TimeDelta::seconds(5);
+/// Maximum time that an expired timeout waits for the start of a step.
+const START_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
+
+/// Records an outage in the current phase, and extends the deadlines by the time in which the operator could not start its steps.
+pub(super) fn record(
+    plans: &[PhasePlan],
+    section: &mut SectionStatus,
+    key: &StepKey,
+    is_suspended: bool,
+    context: &mut Context<'_>,
+) {
+    let Some(phase) = section.phases.last_mut() else { return };
+    phase.had_outage |= context.resumed_at().is_some_and(|at| phase.first_started_at < at.trunc_subsecs(3));
+    let Some(plan) = plans.iter().find(|plan| plan.name == phase.name && phase.outcome.is_none()) else { return };
+    let (mut has_delayed_step, mut has_other_step, mut waits_for_system) = (false, false, false);
+    for (step_plan, status) in plan.steps.iter().zip(&phase.steps).filter(|(_, status)| is_unfinished(status)) {
+        let observation = context.observations.steps.get(&attempt_key(plan, status, key));
+        let step =
+            UnfinishedStep { plan: step_plan, status, observation: observation.unwrap_or(&StepObservation::Unknown) };
+        let is_delayed = step.starting_since(context).is_some_and(|since| {
+            phase.delayed_at.is_some() || status.lost_attempts > 0 || context.has_reached(since + USUAL_START_TIME)
+        });
+        phase.had_outage |= is_delayed || step.has_outage(context);
+        if step.is_awaited() {
+            has_delayed_step |= is_delayed;
+            has_other_step |= !is_delayed;
+            waits_for_system |= step.waits_for_system();
+        }
+    }
+    if has_delayed_step && !has_other_step && !is_suspended {
+        let changes = phase.steps.iter().flat_map(|step| [step.started_at, step.finished_at]).flatten();
+        let since = changes.fold(phase.started_at.max(context.now - USUAL_START_TIME), Ord::max);
+        phase.delayed_at.get_or_insert(since.min(context.now));
+    } else if let Some(since) = phase.delayed_at.take().filter(|_| !waits_for_system) {
+        section.deadline += context.now - since;
+        phase.deadline = phase.deadline.map(|deadline| deadline + (context.now - since));
+    }
+}
+
+/// Returns whether an expired timeout must wait, because the steps may still start and extend the `deadline`.
+pub(super) fn delays_timeout(phase: &PhaseStatus, deadline: DateTime<Utc>, context: &mut Context<'_>) -> bool {
+    phase.delayed_at.is_some_and(|since| since < deadline)
+        && phase.steps.iter().all(|step| step.state.is_final() || step.reason != reason::CLUSTER_UNREACHABLE)
+        && !context.has_reached(deadline + START_TIMEOUT)
+}
+
+/// Returns whether a step is running or waits for an attempt.
+fn is_unfinished(step: &StepStatus) -> bool {
+    !step.state.is_final() && (step.started_at.is_some() || step.blocked_at.is_some())
+}
+
+struct UnfinishedStep<'a> {
+    plan: &'a StepPlan,
+    status: &'a StepStatus,
+    observation: &'a StepObservation,
+}
+
+impl UnfinishedStep<'_> {
+    /// Returns whether the phase can't continue without the step.
+    fn is_awaited(&self) -> bool {
+        self.status.state == StepState::Stopping || self.plan.timing.is_none() && !self.status.ready
+    }
+
+    /// Returns whether the condition of a `wait` step is still false. The phase would then have waited even without the delay.
+    fn waits_for_system(&self) -> bool {
+        matches!((&self.plan.action, self.observation), (Action::Wait(_), StepObservation::Running { .. }))
+    }
+
+    /// Returns the time since which the operator has tried to start the step, or `None` if the API server has responded.
+    fn starting_since(&self, context: &Context<'_>) -> Option<DateTime<Utc>> {
+        let status = self.status;
+        if status.state == StepState::Waiting {
+            return match status.blocked_at {
+                Some(since) => (status.reason == reason::CLUSTER_UNREACHABLE).then_some(since),
+                None => status.started_at.filter(|_| status.lost_attempts > 0),
+            };
+        }
+        let is_starting = match (&self.plan.action, self.observation) {
+            // The response time of an HTTP server is a property of the system.
+            (action, _) if action.is_internal() || matches!(action, Action::Http(_)) => false,
+            (_, StepObservation::Absent | StepObservation::NotStarted | StepObservation::ResultUnknown) => true,
+            // Such a step first waits for the deletion of an earlier object with the same name.
+            (Action::Resource(it), _) if it.manifest["metadata"]["name"].is_string() => {
+                step::is_outdated(status, context)
+            }
+            (_, observation) => matches!(observation, StepObservation::Unknown | StepObservation::Searching),
+        };
+        status.started_at.filter(|_| is_starting && status.running_at.is_none())
+    }
+
+    /// Returns whether a request of the step has failed, or the phase waits for its unreachable cluster.
+    fn has_outage(&self, context: &Context<'_>) -> bool {
+        let is_active = self.status.state == StepState::Active && !self.plan.action.is_internal();
+        match self.observation {
+            StepObservation::Finished(result) => result.had_outage,
+            StepObservation::Absent | StepObservation::ResultUnknown => is_active,
+            // An injection reports its outages itself, because its fault can make the cluster unreachable.
+            _ if self.plan.action.runs_on_operator_cluster() => false,
+            _ => is_active && self.is_awaited() && step::describe_lost_cluster(self.status, context).is_some(),
+        }
+    }
+}
