@@ -325,6 +325,9 @@ pub struct Report {
     pub cycles: CycleCounts,
     /// Number of cycles with a valid record. Metrics and failures include only these cycles.
     pub stored: usize,
+    /// Number of stored cycles in which an outage has made a duration unknown.
+    #[serde(default)]
+    pub cycles_with_outage: usize,
     /// Names of records that were skipped because they were modified or can't be read.
     pub corrupt_records: Vec<String>,
     /// Fraction of the cycles that succeeded. Inconclusive cycles are not counted.

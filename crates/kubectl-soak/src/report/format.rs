@@ -105,6 +105,12 @@ pub fn missing_faults(report: &Report) -> impl Iterator<Item = String> + '_ {
 /// Returns one sentence for each fault that was never injected, and for each important change, intermittent failure, drift or correlation.
 pub fn findings(report: &Report) -> Vec<String> {
     let mut found: Vec<String> = missing_faults(report).take(5).collect();
+    if report.cycles_with_outage > 0 {
+        found.push(format!(
+            "The operator was down or its requests failed in {} of {} stored cycles. Statistics ignore the affected durations.",
+            report.cycles_with_outage, report.stored
+        ));
+    }
     if let Some(baseline) = &report.baseline {
         let changed = baseline.metrics.iter().filter(|row| has_changed(row)).collect::<Vec<_>>();
         found.extend(changed.iter().filter(|row| !report.allows(&row.name, Statistic::Change)).take(5).map(|row| {

@@ -86,6 +86,7 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
         inconclusive_failures: failures::group_inconclusive_failures(run),
         tolerated_failures: failures::group_tolerated_failures(run),
         steps: failures::unreliable_steps(run),
+        cycles_with_outage: run.cycles.iter().filter(|it| it.phases.iter().any(|phase| phase.had_outage)).count(),
         missing_faults: failures::find_missing_faults(run),
         correlations: failures::find_correlations(run, significance),
         baseline: baseline

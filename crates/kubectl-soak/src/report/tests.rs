@@ -595,3 +595,11 @@ fn series_match_status_counts() {
     let names: Vec<&str> = found.iter().map(|series| series.name.as_str()).collect();
     assert_eq!(names[..4], ["cycle", "phases.preflight", "phases.switch", "phases.verify"]);
 }
+
+#[test]
+fn report_mentions_outages() {
+    let mut records = run("tonight", SampleOptions::default());
+    records.cycles[0].phases[0].had_outage = true;
+    let files = render_files(&create_report(&records, None), &records, None).unwrap();
+    assert!(file(&files, "report.html").contains("its requests failed in 1 of"));
+}
