@@ -58,10 +58,14 @@ fn count_old_pods(workload: &Value) -> u64 {
     all.saturating_sub(updated)
 }
 
-/// Returns whether a fault deletes pods of an earlier template that the workload would not create again.
+/// Returns whether a fault or its revert deletes pods of an earlier template that the workload would not create again.
 fn loses_old_pods(kind: (&str, &str), workload: &Value, revert: &RevertAction) -> bool {
     let count = |value: &Option<Value>| value.as_ref().and_then(Value::as_u64);
-    let scales_down = |it: &&FieldChange| it.path == "/spec/replicas" && count(&it.after) < count(&it.before);
+    // The revert of a scale-up is a scale-down, which a Deployment distributes over all of its templates.
+    let scales_down = |it: &&FieldChange| {
+        it.path == "/spec/replicas"
+            && (count(&it.after) < count(&it.before) || kind.1 == "Deployment" && !is_unchanged(it))
+    };
     let restored = match revert {
         RevertAction::Fields { fields, .. } => match fields.iter().find(scales_down).map(|it| count(&it.after)) {
             None => return false,
@@ -331,7 +335,8 @@ mod tests {
             ("StatefulSet", &scale, 1, "old", 0, true),
             ("StatefulSet", &scale, 1, "new", 0, false),
             ("StatefulSet", &scale, 1, "old", 1, false),
-            ("Deployment", &grow, 1, "old", 0, false),
+            ("Deployment", &grow, 1, "old", 0, true),
+            ("StatefulSet", &grow, 1, "old", 0, false),
             ("StatefulSet", &stop, 1, "old", 1, true),
             ("StatefulSet", &restore, 1, "old", 1, true),
         ] {
