@@ -7,7 +7,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 use serde_json::{Value, json};
@@ -248,28 +248,36 @@ fn update_alerts(
     // A pending alert whose condition is false again is removed.
     list.retain(|alert| alert.state != AlertState::Pending || alert.resolved_at.is_none());
     active.sort_by(|a, b| (a.2.since, a.0, &a.1).cmp(&(b.2.since, b.0, &b.1)));
+    let mut rejected = Vec::new();
     for (index, subject, it) in active {
         let rule = &monitor.rules[index];
-        let state =
-            if is_due(&monitor.name, rule, it.since, context) { AlertState::Firing } else { AlertState::Pending };
-        if !make_room(&mut list, importance(&rule.name, rule.policy, state)) {
-            alerts.truncated = true;
+        let fires = is_due(&monitor.name, rule, it.since, context);
+        let state = if fires { AlertState::Firing } else { AlertState::Pending };
+        // If an alert doesn't fit, others with the same rule and state don't fit either.
+        if rejected.contains(&(index, fires)) {
             continue;
         }
-        let mut alert = Alert {
+        let alert = Alert {
             monitor: monitor.name.clone(),
             alert: rule.name.clone(),
             subject,
             severity: rule.severity,
             policy: rule.policy,
-            state: AlertState::Pending,
+            state,
             since: it.since,
-            fired_at: None,
+            fired_at: fires.then_some(context.now),
             clear_since: None,
             resolved_at: None,
-            cause: it.cause.clone(),
+            cause: it.cause,
         };
-        update_alert(&mut alert, rule, Some(&it), observation.watched_since, alerts, context);
+        if !make_room(&mut list, &alert) {
+            alerts.truncated = true;
+            rejected.push((index, fires));
+            continue;
+        }
+        if fires {
+            record_firing(&alert, alerts, context);
+        }
         list.push(alert);
     }
     alerts.items = list;
@@ -365,25 +373,30 @@ fn monitor_status<'a>(alerts: &'a mut Alerts, name: &str) -> &'a mut MonitorStat
 /// Order in which a full list keeps alerts. The first field counts most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Importance {
+    /// Whether the list has no other alert with the same rule and state. One such alert has the same effect on the verdict as many.
+    is_unique: bool,
     affects_verdict: bool,
     policy: AlertPolicy,
     is_unresolved: bool,
 }
 
-fn importance(rule: &str, policy: AlertPolicy, state: AlertState) -> Importance {
+fn importance(alert: &Alert, list: &[Alert]) -> Importance {
+    let Alert { monitor, alert: rule, state, policy, .. } = alert;
+    let mut similar = list.iter().filter(|it| (&it.monitor, &it.alert, &it.state) == (monitor, rule, state));
+    let is_unique = similar.all(|it| std::ptr::eq(it, alert));
     // A resolved alert can still fail its cycle. A pending alert fires in time even if it is not in the list.
-    let affects_verdict = policy != AlertPolicy::Record && state != AlertState::Pending
-        || rule == reason::MONITOR_FAILED && state == AlertState::Firing;
-    Importance { affects_verdict, policy, is_unresolved: state != AlertState::Resolved }
+    let affects_verdict = *policy != AlertPolicy::Record && *state != AlertState::Pending
+        || rule == reason::MONITOR_FAILED && *state == AlertState::Firing;
+    Importance { is_unique, affects_verdict, policy: *policy, is_unresolved: *state != AlertState::Resolved }
 }
 
-/// Returns whether the list has room for a new alert. If it is full, removes the oldest of the least important alerts.
-fn make_room(list: &mut Vec<Alert>, new: Importance) -> bool {
+/// Returns whether the list has room for a new alert. If it is full, removes the least important alert.
+fn make_room(list: &mut Vec<Alert>, new: &Alert) -> bool {
     if list.len() < MAX_ALERTS {
         return true;
     }
-    let stored = list.iter().map(|alert| importance(&alert.alert, alert.policy, alert.state));
-    let least = stored.zip(0..).min().filter(|(least, _)| *least < new);
+    let stored = list.iter().map(|alert| (importance(alert, list), alert.resolved_at, Reverse(alert.since)));
+    let least = stored.zip(0..).min().filter(|((least, ..), _)| *least < importance(new, list));
     least.map(|(_, at)| list.remove(at)).is_some()
 }
 
@@ -438,7 +451,8 @@ pub(super) fn describe_alert(alert: &Alert) -> String {
 fn update_summary(alerts: &mut Alerts) {
     let firing = count_firing(alerts);
     let total: u32 = alerts.monitors.iter().map(|monitor| monitor.fired).sum();
-    alerts.summary = format!("{firing} firing, {total} in total");
+    let note = if alerts.truncated { " (incomplete)" } else { "" };
+    alerts.summary = format!("{firing} firing, {total} in total{note}");
 }
 
 /// Returns type, status, reason and message of the condition `Alerting`.

@@ -66,25 +66,17 @@ fn finished_cycle_keeps_latest_resolved_alerts() {
 }
 
 #[test]
-fn resolved_alerts_with_policy_record_are_removed_first() {
-    let mut list = vec![alert("P", Pending, "Record"), alert("A", Resolved, "FailCycle")];
-    list.push(alert("B", Resolved, "Record"));
-    assert!(make_room(&mut list, importance("High", AlertPolicy::FailCycle, Firing)));
-    assert_eq!(list.len(), 3, "the list is not full");
-    while list.len() < MAX_ALERTS {
-        list.push(alert("F", Firing, "Record"));
+fn rule_with_many_alerts_does_not_displace_other_rules() {
+    for state in [Pending, Firing, Resolved] {
+        let mut list = vec![alert("Many", state, "FailCycle"); MAX_ALERTS];
+        for new in [alert("A", Firing, "Record"), alert("B", Pending, "FailRun")] {
+            assert!(make_room(&mut list, &new), "{state:?} {new:?}");
+            list.push(new);
+        }
+        assert!(!make_room(&mut list, &alert("Many", state, "FailCycle")));
+        assert!(!make_room(&mut list, &alert("A", Firing, "Record")));
+        assert_eq!(list.len(), MAX_ALERTS);
     }
-    for remaining in [&["P", "A", "F"][..], &["A", "F", "F"]] {
-        assert!(make_room(&mut list, importance("High", AlertPolicy::FailCycle, Firing)));
-        let names: Vec<&str> = list.iter().take(3).map(|alert| alert.alert.as_str()).collect();
-        assert_eq!((names, list.len()), (remaining.to_vec(), MAX_ALERTS - 1));
-        list.push(alert("F", Firing, "Record"));
-    }
-    assert!(
-        !make_room(&mut list, importance("High", AlertPolicy::Record, Firing)),
-        "pending and firing alerts are kept"
-    );
-    assert_eq!(list.len(), MAX_ALERTS);
 }
 
 #[test]

@@ -92,10 +92,10 @@ fn alerts_above_limit_replace_resolved_alerts() {
     let alerts = world.alert_status();
     assert_eq!((alerts.items.len(), alerts.truncated), (MAX_ALERTS, true));
     assert!(!alerts.items.iter().any(|alert| alert.subject == names[MAX_ALERTS]));
-    subjects[7].1 = 1.0;
+    (subjects[7].1, subjects[8].1) = (1.0, 1.0);
     world.evaluate_subjects(3, 0, &subjects);
     let alerts = world.alert_status();
-    assert_eq!((alerts.items.len(), alerts.summary.as_str()), (MAX_ALERTS, "32 firing, 33 in total"));
+    assert_eq!((alerts.items.len(), alerts.summary.as_str()), (MAX_ALERTS, "31 firing, 33 in total (incomplete)"));
     assert!(!alerts.items.iter().any(|alert| alert.subject == "s07"));
     assert_eq!(alerts.items.last().unwrap().subject, names[MAX_ALERTS]);
 }
