@@ -19,6 +19,7 @@ use soak_actions::faults::{self, FaultContext, InjectionIdentity, RecoveryWatch}
 use soak_api::{
     FailureInjection,
     failureinjection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
+    fault::Fault,
     names::reason,
 };
 use soak_net::{
@@ -39,8 +40,8 @@ const TERMINATION_CHECK_TIME: Duration = Duration::from_secs(10);
 /// Maximum duration of the last checks of a fault and of its effect. They delay the revert.
 const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Time after which an attempt to revert a fault counts as delayed by a slow API server.
-const SLOW_REVERT_TIME: Duration = Duration::from_secs(5);
+/// Time after which an attempt to inject or revert a fault counts as delayed by a slow API server.
+const SLOW_TASK_TIME: Duration = Duration::from_secs(5);
 
 /// Observation of a check that has no response.
 const MISSED_CHECK: EntryObservation = EntryObservation::Retrying { message: String::new() };
@@ -207,6 +208,28 @@ impl InjectionReconciler<'_> {
         Ok(result)
     }
 
+    async fn inject(
+        &self,
+        context: &FaultContext<'_>,
+        index: usize,
+        entry: &JournalEntry,
+        started_at: Instant,
+    ) -> EntryObservation {
+        self.cache.start_write(index);
+        let observation = faults::inject(context, entry).await;
+        if !matches!(observation.state(), EntryObservation::Retrying { .. }) {
+            self.cache.finish_write(index);
+        }
+        // A helper also waits for its pod, and a drain for disruption budgets.
+        let can_wait = matches!(entry.revert, RevertAction::Helper(_))
+            || context.plan.is_some_and(|plan| matches!(plan.fault, Fault::Node(_)));
+        let has_failed = matches!(observation, EntryObservation::Retrying { .. }) && !can_wait;
+        if has_failed || started_at.elapsed() > SLOW_TASK_TIME {
+            self.cache.record_interruption();
+        }
+        observation
+    }
+
     /// Reverts the fault of a journal entry, or performs the check that must precede the revert.
     async fn revert(&self, context: &FaultContext<'_>, entry: &JournalEntry, started_at: Instant) -> EntryObservation {
         let observation = if entry.needs_check {
@@ -219,7 +242,7 @@ impl InjectionReconciler<'_> {
         } else {
             faults::revert(context, entry).await
         };
-        if context.has_failed_request.load(Ordering::Relaxed) || started_at.elapsed() > SLOW_REVERT_TIME {
+        if context.has_failed_request.load(Ordering::Relaxed) || started_at.elapsed() > SLOW_TASK_TIME {
             self.cache.record_interruption();
         }
         self.classify_failure(observation)
@@ -259,7 +282,7 @@ impl InjectionReconciler<'_> {
                 Err(_) => Err("the cluster does not respond".into()),
             };
         }
-        if reverts && cluster.is_err() {
+        if cluster.is_err() && entries.iter().any(|(_, task)| *task != Task::Check) {
             self.cache.record_interruption();
         }
         let missing_cluster = match &cluster {
@@ -289,11 +312,7 @@ impl InjectionReconciler<'_> {
                 };
                 match task {
                     Task::Inject => {
-                        self.cache.start_write(index);
-                        let outcome = faults::inject(&context, entry).await;
-                        if !matches!(outcome.state(), EntryObservation::Retrying { .. }) {
-                            self.cache.finish_write(index);
-                        }
+                        let outcome = self.inject(&context, index, entry, started_at).await;
                         // The recovery time starts when the target stops, so a terminating target is checked often.
                         let check_until = matches!(outcome, EntryObservation::Terminating { .. })
                             .then(|| Instant::now() + TERMINATION_CHECK_TIME);

@@ -254,7 +254,8 @@ impl InjectionMachine<'_> {
     /// Returns whether an interruption of the operator has delayed the confirmation of the fault or its revert.
     fn has_missed_start_or_end(&self) -> bool {
         let (status, Some(interrupted_at)) = (&self.status, self.observations.interrupted_at) else { return false };
-        let periods = [status.journaled_at.zip(status.injected_at), status.deadline.zip(status.reverted_at)];
+        let injecting_until = status.injected_at.or(status.revert_started_at).or(Some(self.now));
+        let periods = [status.journaled_at.zip(injecting_until), status.deadline.zip(status.reverted_at)];
         let is_delayed = |(due, done): (DateTime<Utc>, DateTime<Utc>)| {
             due + MAX_CHECK_GAP < interrupted_at && interrupted_at <= done
         };
@@ -274,8 +275,7 @@ impl InjectionMachine<'_> {
 
     /// Sets the final phase of the injection.
     pub(super) fn finish(&mut self, phase: InjectionPhase, reason: &str, message: &str) {
-        let created_at = self.injection.metadata.creation_timestamp.as_ref();
-        let created_at = created_at.and_then(|at| DateTime::from_timestamp(at.0.as_second(), 0));
+        let created_at = self.created_at();
         self.status.had_outage |=
             created_at.is_some_and(|at| self.observations.interrupted_at > Some(at + MAX_CHECK_GAP));
         self.status.phase = phase;

@@ -170,8 +170,7 @@ impl InjectionMachine<'_> {
             return self.abort_pending();
         }
         let queued = self.status.queued_at.unwrap_or(self.now);
-        let created = self.injection.metadata.creation_timestamp.as_ref();
-        let created = created.and_then(|at| DateTime::from_timestamp(at.0.as_second(), 0)).unwrap_or(queued);
+        let created = self.created_at().unwrap_or(queued);
         // The starting deadline also applies to the time in which the operator was down.
         let start = self.injection.spec.start_at.map_or(queued, |at| at.max(created));
         if !self.has_reached(start) {
@@ -264,17 +263,38 @@ impl InjectionMachine<'_> {
     /// Ends an injection that was aborted before it started. If it was due, keeps the reason why it could not start.
     fn abort_pending(&mut self) {
         let mut message = "The injection was aborted before it started".to_owned();
-        // If another cluster hangs, the search for targets has no result yet.
-        let due_at = self.status.queued_at.max(self.injection.spec.start_at).max(self.observations.resumed_at);
-        let is_overdue = due_at.is_some_and(|at| at + USUAL_INJECT_TIME <= self.now);
-        if is_overdue && self.injection.spec.kubeconfig_secret_ref.is_some() && !self.is_blocked() {
-            self.set_message(reason::CLUSTER_UNREACHABLE, "the cluster did not respond in time");
+        // If the API server hangs, the search for targets has no result yet.
+        let due_at = self.created_at().or(self.status.queued_at).max(self.injection.spec.start_at);
+        if self.is_overdue(due_at, self.now) && !self.is_blocked() {
+            self.set_message(reason::SERVER_UNAVAILABLE, "the API server did not respond in time");
         }
         if self.is_blocked() {
             self.status.failure_message = text::cut(&format!("{}: {}", self.status.reason, self.status.message), 1_024);
             message = format!("{message}; it was waiting because of {}", self.status.failure_message);
         }
         self.finish(InjectionPhase::Skipped, reason::ABORTED, &message);
+    }
+
+    fn created_at(&self) -> Option<DateTime<Utc>> {
+        DateTime::from_timestamp(self.injection.metadata.creation_timestamp.as_ref()?.0.as_second(), 0)
+    }
+
+    /// Returns whether a fault that was due at `due_at` should have been active at `at`. Downtime of the operator doesn't count.
+    fn is_overdue(&self, due_at: Option<DateTime<Utc>>, at: DateTime<Utc>) -> bool {
+        due_at.max(self.observations.resumed_at).is_some_and(|since| since + USUAL_INJECT_TIME <= at)
+    }
+
+    /// Fails an aborted injection if the revert has shown that its overdue fault never became active.
+    fn report_missed_fault(&mut self) {
+        let status = &self.status;
+        if status.termination_reason == reason::ABORTED
+            && status.failure_message.is_empty()
+            && status.injected_at.is_none()
+            && self.is_overdue(status.journaled_at, status.revert_started_at.unwrap_or(self.now))
+            && let Some(entry) = status.journal.first()
+        {
+            self.report_failure(&describe_missed_target(entry));
+        }
     }
 
     /// Returns whether a pending injection is due, but can't start.
@@ -600,6 +620,7 @@ impl InjectionMachine<'_> {
         // An injection that ended early can have affected some of its targets.
         let affected = self.status.journal.iter().filter_map(|entry| entry.injected_at).max();
         self.status.injected_at = self.status.injected_at.or(affected);
+        self.report_missed_fault();
         self.record_outage();
         self.report_revert();
         // If the check after an interruption got no response, the revert that follows it shows whether the fault had ended.

@@ -726,7 +726,7 @@ fn late_restore_is_outage_only_after_failed_request() {
 #[test]
 fn injection_that_waits_for_hanging_cluster_reports_failure() {
     for (seconds, has_restarted, fails) in [(20, false, true), (2, false, false), (20, true, false)] {
-        let mut world = World::new(&json!({"duration": "10s", "kubeconfigSecretRef": {"name": "b"}}));
+        let mut world = World::new(&json!({"duration": "10s"}));
         world.injection.metadata.finalizers = Some(vec![soak_api::names::FINALIZER.into()]);
         world.has_finalizer = true;
         world.injection.status = Some(world.decide(&InjectionObservations::default()).status);
@@ -735,5 +735,21 @@ fn injection_that_waits_for_hanging_cluster_reports_failure() {
         let resumed_at = has_restarted.then_some(world.now);
         let status = world.decide(&InjectionObservations { resumed_at, ..InjectionObservations::default() }).status;
         assert_eq!((status.phase, !status.failure_message.is_empty()), (InjectionPhase::Skipped, fails));
+    }
+}
+
+#[test]
+fn aborted_injection_fails_if_its_fault_was_overdue() {
+    for (seconds, fails) in [(2, false), (20, true)] {
+        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+        let status = world.injection.status.as_mut().unwrap();
+        (status.phase, status.injected_at) = (InjectionPhase::Injecting, None);
+        status.journal[0] =
+            JournalEntry { revert: RevertAction::Restore { manifest: json!({}) }, ..JournalEntry::default() };
+        world.advance_time(TimeDelta::seconds(seconds));
+        world.apply(Event::Abort);
+        world.injection.status = Some(world.decide(&InjectionObservations::default()).status);
+        let unchanged = EntryObservation::NotInjected { reason: String::new(), message: String::new() };
+        assert_eq!(world.decide(&entry(unchanged)).status.phase == InjectionPhase::Failed, fails);
     }
 }
