@@ -54,6 +54,8 @@ pub struct StepCache {
     pub final_observation: Option<StepObservation>,
     /// Handle of an active attempt.
     pub handle: Option<Arc<StepHandle>>,
+    /// Reason why a running attempt has no handle yet, such as a kind that is not installed.
+    pub waiting_message: Option<String>,
     /// Time since which there are no observations.
     pub unknown_since: Option<Instant>,
 }
@@ -388,6 +390,10 @@ impl RunCache {
                 let step = inner.steps.entry(key).or_default();
                 step.unknown_since = None;
                 step.handle = handle.map(Arc::new).or(step.handle.take());
+                step.waiting_message = match &observation {
+                    StepObservation::Running { message, .. } if step.handle.is_none() => Some(message.clone()),
+                    _ => None,
+                };
                 if !matches!(
                     observation,
                     StepObservation::Unknown

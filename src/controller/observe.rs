@@ -176,7 +176,9 @@ fn observe_steps(
                 };
                 redactor.redact_observation(steps::observe(&context, &handle, clock::now()))
             }
-            (None, None) => StepObservation::Unknown,
+            (None, None) => cached
+                .waiting_message
+                .map_or(StepObservation::Unknown, |message| StepObservation::Running { since: None, message }),
         };
         let is_unknown = observed == StepObservation::Unknown;
         let is_new = cache.update_unknown_duration(&key, is_unknown) < UNKNOWN_GRACE_PERIOD;

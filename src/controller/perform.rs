@@ -262,6 +262,9 @@ async fn run_step_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, ke
             observation,
             StepObservation::Finished(_) | StepObservation::Absent | StepObservation::ResultUnknown
         );
+    if handle.is_none() && matches!(observation, StepObservation::Running { .. }) {
+        return TaskResult::Pending(TaskOutput::Step(Box::new((key, observation, None))));
+    }
     if is_unknown && !matches!(task, Task::Start(_)) {
         return TaskResult::Retry;
     }
