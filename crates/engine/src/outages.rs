@@ -49,9 +49,15 @@ pub(super) fn record(
         let since = changes.fold(phase.started_at.max(context.now - USUAL_START_TIME), Ord::max);
         phase.delayed_at.get_or_insert(since.min(context.now));
     } else if let Some(since) = phase.delayed_at.take().filter(|_| !waits_for_system) {
-        section.deadline += context.now - since;
-        phase.deadline = phase.deadline.map(|deadline| deadline + (context.now - since));
+        for deadline in phase.deadline.iter_mut().chain([&mut section.deadline]).filter(|at| since < **at) {
+            *deadline += context.now - since;
+        }
     }
+}
+
+/// Records an outage if a phase has waited too long for the evaluation of its monitors.
+pub(super) fn record_late_evaluation(phase: &mut PhaseStatus, due_at: DateTime<Utc>, context: &mut Context<'_>) {
+    phase.had_outage |= context.has_reached(due_at + USUAL_START_TIME);
 }
 
 /// Returns whether an expired timeout must wait, because the steps may still start and extend the `deadline`.
@@ -63,7 +69,7 @@ pub(super) fn delays_timeout(phase: &PhaseStatus, deadline: DateTime<Utc>, conte
 
 /// Returns whether a step is running or waits for an attempt.
 fn is_unfinished(step: &StepStatus) -> bool {
-    !step.state.is_final() && (step.started_at.is_some() || step.blocked_at.is_some())
+    !step.state.is_final() && (step.started_at.is_some() || step.blocked_at.is_some() || step.due_at.is_some())
 }
 
 struct UnfinishedStep<'a> {
@@ -89,16 +95,20 @@ impl UnfinishedStep<'_> {
         if status.state == StepState::Waiting {
             return match status.blocked_at {
                 Some(since) => (status.reason == reason::CLUSTER_UNREACHABLE).then_some(since),
-                None => status.started_at.filter(|_| status.lost_attempts > 0),
+                // With `due_at`, the step waits for the evaluation of a monitor.
+                None => status.started_at.filter(|_| status.lost_attempts > 0).or(status.due_at),
             };
         }
         let is_starting = match (&self.plan.action, self.observation) {
             // The response time of an HTTP server is a property of the system.
             (action, _) if action.is_internal() || matches!(action, Action::Http(_)) => false,
             (_, StepObservation::Absent | StepObservation::NotStarted | StepObservation::ResultUnknown) => true,
+            // The injection exists, but its requests fail.
+            (Action::Inject(_), StepObservation::Pending { .. }) => return status.started_at,
+            _ if step::is_outdated(status, context) => true,
             // Such a step first waits for the deletion of an earlier object with the same name.
-            (Action::Resource(it), _) if it.manifest["metadata"]["name"].is_string() => {
-                step::is_outdated(status, context)
+            (Action::Resource(it), _) if it.manifest["metadata"]["name"].is_string() && status.lost_attempts == 0 => {
+                false
             }
             (_, observation) => matches!(observation, StepObservation::Unknown | StepObservation::Searching),
         };

@@ -212,6 +212,7 @@ fn is_phase_wanted(
     let has_started = phase.steps.iter().any(|step| step.state != StepState::Waiting || step.attempt > 0);
     let Some(when) = plan.when.as_ref().filter(|_| !has_started && !section.suspended) else { return true };
     if monitor::delays_conditions(section, &std::iter::once(when), phase.started_at, context) {
+        outages::record_late_evaluation(phase, phase.started_at, context);
         return false;
     }
     let result = match monitor::find_failure(section, &std::iter::once(when), context) {
@@ -451,14 +452,12 @@ pub(super) fn timeout_failure(message: &str, phase: Option<&PhaseStatus>, contex
     // Right after a restart, the status still has steps that have finished long ago.
     let restarted_at = context.resumed_at().filter(|since| phase.is_some_and(|it| it.started_at < *since));
     let was_down = restarted_at.is_some_and(|at| context.now < at + OBSERVATION_TIMEOUT) && !is_outage;
-    let cause = if was_down {
-        "; the operator was down or could not reach its API server for a part of this time"
-    } else {
-        &cause
-    };
+    let cause = if was_down { "" } else { &cause };
+    let had_outage = was_down || !is_outage && phase.is_some_and(|it| it.had_outage);
+    let note = if had_outage { "; the operator was down or its requests failed for a part of this time" } else { "" };
     Failure {
         reason: if is_outage { reason::CLUSTER_UNREACHABLE } else { reason::TIMEOUT }.into(),
-        message: soak_api::text::cut(&format!("{message}{cause}"), soak_api::text::MESSAGE),
+        message: soak_api::text::cut(&format!("{message}{note}{cause}"), soak_api::text::MESSAGE),
         transient: is_outage,
         ..Failure::default()
     }

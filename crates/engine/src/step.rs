@@ -261,7 +261,9 @@ pub(super) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
             // The clock of the node can be wrong, but nothing ran before the attempt started.
             let earliest = step.started_at.map_or(context.now, |started| started.min(context.now));
             let since = since.unwrap_or(context.now).clamp(earliest, context.now);
-            step.running_at.get_or_insert(since);
+            if step.has_started || !is_outdated(step, context) {
+                step.running_at.get_or_insert(since);
+            }
             step.blocked_at = None;
             if matches!(plan.action, Action::Pod(_)) && step.pod.is_none() {
                 let metadata = &context.run.metadata;

@@ -59,6 +59,11 @@ fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
 /// Returns what the status of the injection means for the step.
 fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
     let status = FailureInjectionStatus::deserialize(&object["status"]).unwrap_or_default();
+    let has_outage =
+        status.had_outage || [reason::SERVER_UNAVAILABLE, reason::CLUSTER_UNREACHABLE].contains(&&*status.reason);
+    if has_outage && matches!(status.phase, InjectionPhase::Pending | InjectionPhase::Injecting) {
+        return StepObservation::Pending { message: describe("", &status), reason: String::new() };
+    }
     if !status.phase.is_final() {
         let running = StepObservation::Running { since: status.injected_at, message: describe("", &status) };
         return with_readiness(ctx, object, running);

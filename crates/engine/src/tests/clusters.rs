@@ -558,6 +558,7 @@ fn outage_that_delays_result_is_cause_of_timeout() {
         let (step, outage) = (world.live_step(), Some(world.now..world.now + TimeDelta::seconds(5)));
         world.step_observations.insert(step.clone(), StepObservation::Running { since: None, message: String::new() });
         world.clusters.insert("far".into(), ClusterObservation { outage, ..reachable() });
+        world.settle();
         world.outdated_steps.push(step.clone());
         world.advance_seconds(40);
         world.outdated_steps.clear();

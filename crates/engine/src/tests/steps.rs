@@ -119,7 +119,7 @@ fn timeout_during_downtime_does_not_blame_step() {
     world.now += TimeDelta::minutes(1);
     let observations = soak_plan::Observations { since: Some(world.now), ..world.observe() };
     let status = format!("{:?}", world.decide(&observations).status);
-    assert!(status.contains("within 30s; the operator was down or could not reach"), "{status}");
+    assert!(status.contains("within 30s; the operator was down or its requests failed"), "{status}");
 }
 
 #[test]
@@ -745,6 +745,37 @@ fn delayed_start_does_not_count_toward_timeouts() {
             }
             assert!(world.status().current_section.unwrap().phases[0].had_outage);
             world.step_observations.insert(key, result.clone());
+            let status = world.run_for(HOUR);
+            assert_eq!(status.phase, expected, "{steps}: {}", status.message);
+        }
+    }
+}
+
+#[test]
+fn delay_extends_only_timeout_that_has_not_expired() {
+    let wait = json!({"objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}, "successCondition": "true"});
+    let failed_list = StepObservation::Running { since: None, message: "no response".into() };
+    let failed_patch = StepObservation::Pending { reason: String::new(), message: "no response".into() };
+    for (step, observation) in [
+        (json!({"name": "s", "wait": wait}), failed_list),
+        (json!({"name": "s", "inject": {"template": {}}}), failed_patch),
+    ] {
+        for (other, expected) in [("1s", RunPhase::Succeeded), ("25s", RunPhase::Failed)] {
+            let sleep = |duration| json!({"name": "rest", "sleep": {"duration": duration}});
+            let steps = json!([{"name": "both", "parallel": [step, sleep(other)]}, sleep("1s")]);
+            let mut world = World::new(json!({"phases": [{"name": "p", "timeout": "20s", "steps": steps}]}));
+            while world.status().current_section.is_none() {
+                world.reconcile_until_crash(1);
+            }
+            let (key, _) = world::live_attempts(&world.status()).remove(0);
+            world.step_observations.insert(key.clone(), observation.clone());
+            world.outdated_steps.push(key.clone());
+            for _ in 0..35 {
+                world.now += TimeDelta::seconds(1);
+                world.run.status = Some(world.next_decision().status);
+            }
+            world.outdated_steps.clear();
+            world.finish_step(key, StepResult::succeeded());
             let status = world.run_for(HOUR);
             assert_eq!(status.phase, expected, "{steps}: {}", status.message);
         }
