@@ -11,6 +11,9 @@ metadata:
     app.kubernetes.io/instance: soak-operator
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/part-of: soak-operator
+  annotations:
+    # The next upgrade compares its values with these lists.
+    soak.dev/created: "rbac,serviceAccount"
 spec:
   replicas: 1
   revisionHistoryLimit: 3

@@ -153,6 +153,7 @@ async fn assert_harmful_upgrades_are_rejected(upgrade: &[&str]) {
         "--set=leaderElection.enabled=true",
         "--set=serviceAccount.name=other",
         "--set=fullnameOverride=other",
+        "--set=rbac.create=false",
     ] {
         let output = try_helm(&[upgrade, &[change]].concat()).await;
         let error = String::from_utf8_lossy(&output.stderr);

@@ -8,11 +8,12 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "soak-operator.labels" . | nindent 4 }}
-  {{- with .Values.rbac.tenantNamespaces }}
   annotations:
-    # The next upgrade compares its values with this list.
+    # The next upgrade compares its values with these lists.
+    soak.dev/created: {{ list (ternary "rbac" "" .Values.rbac.create) (ternary "serviceAccount" "" .Values.serviceAccount.create) | compact | join "," | quote }}
+    {{- with .Values.rbac.tenantNamespaces }}
     soak.dev/tenant-namespaces: {{ join "," . | quote }}
-  {{- end }}
+    {{- end }}
 spec:
   replicas: {{ .Values.replicaCount }}
   revisionHistoryLimit: 3

@@ -16,7 +16,12 @@ operator don't share a lease, so both would execute steps.
 {{- end }}
 {{- range ternary $deployed (list $named) (empty $named) }}
 {{- $before := dict }}
+{{- $helperArgument := "" }}
+{{- $helperNamespace := default $.Release.Namespace $.Values.nodeHelper.namespace }}
 {{- range .spec.template.spec.containers }}
+{{- range .args }}
+{{- $helperArgument = ternary . $helperArgument (hasPrefix "--node-helper-namespace=" .) }}
+{{- end }}
 {{- range .env }}
 {{- $_ := set $before .name .value }}
 {{- end }}
@@ -31,6 +36,13 @@ operator don't share a lease, so both would execute steps.
 {{- $change = "leaderElection.enabled can't change to true" }}
 {{- else if ne .spec.template.spec.serviceAccountName (include "soak-operator.serviceAccountName" $) }}
 {{- $change = "serviceAccount.name can't change" }}
+{{- else if and $helperArgument (not (and $.Values.nodeHelper.enabled (hasSuffix (printf "=%s" $helperNamespace) $helperArgument))) }}
+{{- $change = "nodeHelper.enabled and nodeHelper.namespace can't change" }}
+{{- end }}
+{{- range dig "metadata" "annotations" "soak.dev/created" "" . | splitList "," | compact }}
+{{- if not (index $.Values . "create") }}
+{{- $change = printf "%s.create can't change to false" . }}
+{{- end }}
 {{- end }}
 {{- $tenants := $.Values.rbac.tenantNamespaces }}
 {{- $removed := list }}
