@@ -256,7 +256,7 @@ impl RunReconciler<'_> {
                 Effect::EmitEvent(event) => Some(event),
                 _ => None,
             }));
-            // Only the next round starts the monitors, or moves them to their new clusters.
+            // The loop must run again to start the monitors or to move them to their new clusters.
             let is_same = |old: &SoakRunStatus| (old.started_at, &old.roles) == (status.started_at, &status.roles);
             let mut has_changed =
                 plan.is_ok_and(|plan| !plan.monitors.is_empty()) && !self.run.status.as_ref().is_none_or(is_same);

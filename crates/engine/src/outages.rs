@@ -1,4 +1,6 @@
-//! Influence of downtime and failed requests on the duration and the timeouts of a phase. The system under test is not their cause.
+//! Handling of outages in the duration and the timeouts of a phase.
+//!
+//! Outages are downtime and failed requests of the operator. The system under test doesn't cause them.
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 
@@ -15,10 +17,10 @@ use soak_plan::{
 
 /// Time within which a step usually starts. A longer delay counts as an outage.
 const USUAL_START_TIME: TimeDelta = TimeDelta::seconds(5);
-/// Maximum time that an expired timeout waits for the start of a step.
+/// Maximum time to wait for a step to start after a timeout has expired.
 const START_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 
-/// Records an outage in the current phase, and extends the deadlines by the time in which the operator could not start its steps.
+/// Records an outage in the current phase. Extends the deadlines by the time during which the operator could not start steps.
 pub(super) fn record(
     plans: &[PhasePlan],
     section: &mut SectionStatus,
@@ -60,14 +62,14 @@ pub(super) fn record_late_evaluation(phase: &mut PhaseStatus, due_at: DateTime<U
     phase.had_outage |= context.has_reached(due_at + USUAL_START_TIME);
 }
 
-/// Returns whether an expired timeout must wait, because the steps may still start and extend the `deadline`.
+/// Returns whether to postpone an expired timeout. The delayed steps may still start, which extends the `deadline`.
 pub(super) fn delays_timeout(phase: &PhaseStatus, deadline: DateTime<Utc>, context: &mut Context<'_>) -> bool {
     phase.delayed_at.is_some_and(|since| since < deadline)
         && phase.steps.iter().all(|step| step.state.is_final() || step.reason != reason::CLUSTER_UNREACHABLE)
         && !context.has_reached(deadline + START_TIMEOUT)
 }
 
-/// Returns whether a step is running or waits for an attempt.
+/// Returns whether a step is running or waiting for an attempt.
 fn is_unfinished(step: &StepStatus) -> bool {
     !step.state.is_final() && (step.started_at.is_some() || step.blocked_at.is_some() || step.due_at.is_some())
 }
@@ -89,24 +91,24 @@ impl UnfinishedStep<'_> {
         matches!((&self.plan.action, self.observation), (Action::Wait(_), StepObservation::Running { .. }))
     }
 
-    /// Returns the time since which the operator has tried to start the step, or `None` if the API server has responded.
+    /// Returns the time at which the operator began trying to start the step, or `None` if the API server has responded.
     fn starting_since(&self, context: &Context<'_>) -> Option<DateTime<Utc>> {
         let status = self.status;
         if status.state == StepState::Waiting {
             return match status.blocked_at {
                 Some(since) => (status.reason == reason::CLUSTER_UNREACHABLE).then_some(since),
-                // With `due_at`, the step waits for the evaluation of a monitor.
+                // If `due_at` is set, the step waits for the evaluation of a monitor.
                 None => status.started_at.filter(|_| status.lost_attempts > 0).or(status.due_at),
             };
         }
         let is_starting = match (&self.plan.action, self.observation) {
-            // The response time of an HTTP server is a property of the system.
+            // The response time of an HTTP server is a property of the system under test.
             (action, _) if action.is_internal() || matches!(action, Action::Http(_)) => false,
             (_, StepObservation::Absent | StepObservation::NotStarted | StepObservation::ResultUnknown) => true,
             // The injection exists, but its requests fail.
             (Action::Inject(_), StepObservation::Pending { .. }) => return status.started_at,
             _ if step::is_outdated(status, context) => true,
-            // Such a step first waits for the deletion of an earlier object with the same name.
+            // A step that sets `metadata.name` first waits for the deletion of an earlier object with the same name.
             (Action::Resource(it), _) if it.manifest["metadata"]["name"].is_string() && status.lost_attempts == 0 => {
                 false
             }
@@ -115,7 +117,7 @@ impl UnfinishedStep<'_> {
         status.started_at.filter(|_| is_starting && status.running_at.is_none())
     }
 
-    /// Returns whether a request of the step has failed, or the phase waits for its unreachable cluster.
+    /// Returns whether a request of the step has failed, or the phase waits for the step while the step's cluster is unreachable.
     fn has_outage(&self, context: &Context<'_>) -> bool {
         let is_active = self.status.state == StepState::Active && !self.plan.action.is_internal();
         match self.observation {

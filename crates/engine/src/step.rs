@@ -347,8 +347,8 @@ pub(super) fn stop(input: &StepInput<'_>, step: &mut StepStatus, context: &mut C
     }
 }
 
-/// Skips a step whose phase ends before the step has started. If failed requests or an unreachable cluster have prevented an injection, the
-/// step fails, because the phase has not tested the fault.
+/// Skips a step whose phase ends before the step has started. Fails the step instead if failed requests or an unreachable cluster
+/// prevented its injection, because the phase has not tested the fault.
 fn finish_unstarted(input: &StepInput<'_>, step: &mut StepStatus, context: &Context<'_>) {
     skip(step);
     // A restart of the operator or a single failed request must not fail the phase.

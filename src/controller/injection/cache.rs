@@ -41,7 +41,7 @@ struct Inner {
     /// Whether a revert may already have patched the target, by the index of the journal entry.
     patched: HashMap<usize, Arc<AtomicBool>>,
     health: Option<RecoveryWatch>,
-    /// Latest time at which a request that the injection needs failed or was slow.
+    /// Latest time at which a required request failed or was slow.
     interrupted_at: Option<DateTime<Utc>>,
     /// Description of the injection that affected the recovery.
     overlapping_injection: Option<String>,

@@ -75,7 +75,7 @@ impl Task {
     }
 }
 
-/// Index of a journal entry, the task, its observation, and the time until which the task is retried every second.
+/// Result of a task: the index of its journal entry, the task, its observation, and the time until which it is retried every second.
 type TaskResult = (usize, Task, Option<EntryObservation>, Option<Instant>);
 
 /// Returns the names of the requested tasks that can have a backoff.
@@ -220,7 +220,7 @@ impl InjectionReconciler<'_> {
         if !matches!(observation.state(), EntryObservation::Retrying { .. }) {
             self.cache.finish_write(index);
         }
-        // A helper also waits for its pod, and a drain for disruption budgets.
+        // A helper also waits for its pod, and a drain waits for disruption budgets.
         let can_wait = matches!(entry.revert, RevertAction::Helper(_))
             || context.plan.is_some_and(|plan| matches!(plan.fault, Fault::Node(_)));
         let has_failed = matches!(observation, EntryObservation::Retrying { .. }) && !can_wait;

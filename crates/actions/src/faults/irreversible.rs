@@ -71,7 +71,7 @@ fn loses_old_pods(kind: (&str, &str), workload: &Value, revert: &RevertAction) -
             None => return false,
             // Without pods, a StatefulSet treats its rollout as finished.
             Some(Some(0)) => 0,
-            // Pods below a partition return with their earlier template.
+            // Pods below a partition are recreated from their earlier template.
             Some(_) => partition(workload).unwrap_or(0),
         },
         RevertAction::Restore { .. } => 0,

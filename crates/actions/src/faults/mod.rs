@@ -296,7 +296,7 @@ pub(crate) async fn revert_failure(
     retry_revert(ctx, failure)
 }
 
-/// Returns the observation for a failed request that the revert repeats.
+/// Returns the observation that makes the controller retry a revert after a failed request.
 fn retry_revert(ctx: &FaultContext<'_>, failure: &ApiFailure) -> EntryObservation {
     ctx.has_failed_request.fetch_or(failure.class != Class::Conflict, Ordering::Relaxed);
     EntryObservation::Retrying { message: failure.message.clone() }

@@ -220,10 +220,10 @@ impl InjectionMachine<'_> {
         format!("; the time to recover is unknown, because {cause}")
     }
 
-    /// Records whether downtime or failed requests have delayed the fault or its revert. The observations have only the latest
-    /// interruption, so a later one would hide the delay.
+    /// Records whether downtime or failed requests have delayed the fault or its revert. The observations contain only the latest
+    /// interruption, so the next interruption would otherwise hide the delay.
     pub(super) fn record_outage(&mut self) {
-        // Other reverts can take long without a failed request, because they wait for deletions.
+        // Other reverts can be slow even if no request fails, because they wait for deletions.
         let is_immediate = |revert| matches!(revert, &RevertAction::Fields { .. } | &RevertAction::Toxic(_));
         self.status.had_outage |= self.has_missed_start_or_end() || self.late_reverts().any(is_immediate);
     }

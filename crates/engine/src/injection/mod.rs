@@ -50,7 +50,7 @@ const REPLACED_CLUSTER_TIMEOUT: TimeDelta = TimeDelta::minutes(15);
 const UNREADABLE_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
 /// Interval in which a pending injection checks whether its step has become active.
 const STEP_CHECK_INTERVAL: TimeDelta = TimeDelta::milliseconds(500);
-/// Interval in which a deleted injection checks whether its run has recorded the remaining fault.
+/// Interval at which a deleted injection checks whether its run has recorded the remaining fault.
 const RUN_CHECK_INTERVAL: TimeDelta = TimeDelta::seconds(5);
 
 /// Next status of an injection and the effects to perform.
@@ -279,12 +279,12 @@ impl InjectionMachine<'_> {
         DateTime::from_timestamp(self.injection.metadata.creation_timestamp.as_ref()?.0.as_second(), 0)
     }
 
-    /// Returns whether a fault that was due at `due_at` should have been active at `at`. Downtime of the operator doesn't count.
+    /// Returns whether a fault that was due at `due_at` should have become active by the time `at`. Downtime of the operator doesn't count.
     fn is_overdue(&self, due_at: Option<DateTime<Utc>>, at: DateTime<Utc>) -> bool {
         due_at.max(self.observations.resumed_at).is_some_and(|since| since + USUAL_INJECT_TIME <= at)
     }
 
-    /// Fails an aborted injection if the revert has shown that its overdue fault never became active.
+    /// Fails an aborted injection if its fault was overdue and the revert shows that the fault never became active.
     fn report_missed_fault(&mut self) {
         let status = &self.status;
         if status.termination_reason == reason::ABORTED

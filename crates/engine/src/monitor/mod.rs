@@ -370,10 +370,10 @@ fn monitor_status<'a>(alerts: &'a mut Alerts, name: &str) -> &'a mut MonitorStat
     &mut alerts.monitors[at]
 }
 
-/// Order in which a full list keeps alerts. The first field counts most.
+/// Priority of an alert when the list is full. Earlier fields take precedence.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Importance {
-    /// Whether the list has no other alert with the same rule and state. One such alert has the same effect on the verdict as many.
+    /// Whether the list has no other alert with the same rule and state. Further such alerts don't change the verdict.
     is_unique: bool,
     affects_verdict: bool,
     policy: AlertPolicy,
@@ -384,13 +384,13 @@ fn importance(alert: &Alert, list: &[Alert]) -> Importance {
     let Alert { monitor, alert: rule, state, policy, .. } = alert;
     let mut similar = list.iter().filter(|it| (&it.monitor, &it.alert, &it.state) == (monitor, rule, state));
     let is_unique = similar.all(|it| std::ptr::eq(it, alert));
-    // A resolved alert can still fail its cycle. A pending alert fires in time even if it is not in the list.
+    // A resolved alert can still fail its cycle. A pending alert fires on time even if it is not in the list.
     let affects_verdict = *policy != AlertPolicy::Record && *state != AlertState::Pending
         || rule == reason::MONITOR_FAILED && *state == AlertState::Firing;
     Importance { is_unique, affects_verdict, policy: *policy, is_unresolved: *state != AlertState::Resolved }
 }
 
-/// Returns whether the list has room for a new alert. If it is full, removes the least important alert.
+/// Returns whether the list has room for a new alert. If the list is full, removes the least important alert.
 fn make_room(list: &mut Vec<Alert>, new: &Alert) -> bool {
     if list.len() < MAX_ALERTS {
         return true;

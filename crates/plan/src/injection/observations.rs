@@ -178,7 +178,7 @@ pub struct InjectionObservations {
     pub recovery: RecoveryState,
     /// Latest time at which the operator was not running or could not watch its cluster.
     pub resumed_at: Option<DateTime<Utc>>,
-    /// Later of `resumed_at` and the latest failure of a request that the injection needs.
+    /// Time of the latest failure of a required request, or `resumed_at` if that is later.
     pub interrupted_at: Option<DateTime<Utc>>,
     /// Description of another injection whose fault affected a target during the recovery, see [`find_overlap`](super::find_overlap).
     pub overlapping_injection: Option<String>,
@@ -189,7 +189,7 @@ pub struct InjectionObservations {
     pub kill_switch: Option<String>,
     /// State of the step attempt that created the injection. Unset if that attempt is not running, or if the fault has ended.
     pub step: Option<StepState>,
-    /// Whether the injection is being deleted, and its run doesn't know yet whether the fault remains.
+    /// Whether the injection is being deleted, and its run has not yet recorded whether the fault remains.
     pub is_awaited: bool,
 }
 
