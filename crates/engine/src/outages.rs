@@ -57,9 +57,14 @@ pub(super) fn record(
     }
 }
 
-/// Records an outage if a phase has waited too long for the evaluation of its monitors.
-pub(super) fn record_late_evaluation(phase: &mut PhaseStatus, due_at: DateTime<Utc>, context: &mut Context<'_>) {
-    phase.had_outage |= context.has_reached(due_at + USUAL_START_TIME);
+/// Returns whether a wait for monitors counts as an outage. If a monitor has failed on a reachable cluster, the system can be the cause.
+pub(super) fn is_evaluation_late(
+    due_at: DateTime<Utc>,
+    failure: Option<(&str, String)>,
+    context: &mut Context<'_>,
+) -> bool {
+    failure.is_none_or(|(reason, _)| reason == reason::CLUSTER_UNREACHABLE)
+        && context.has_reached(due_at + USUAL_START_TIME)
 }
 
 /// Returns whether to postpone an expired timeout. The delayed steps may still start, which extends the `deadline`.
@@ -97,8 +102,7 @@ impl UnfinishedStep<'_> {
         if status.state == StepState::Waiting {
             return match status.blocked_at {
                 Some(since) => (status.reason == reason::CLUSTER_UNREACHABLE).then_some(since),
-                // If `due_at` is set, the step waits for the evaluation of a monitor.
-                None => status.started_at.filter(|_| status.lost_attempts > 0).or(status.due_at),
+                None => status.started_at.filter(|_| status.lost_attempts > 0),
             };
         }
         let is_starting = match (&self.plan.action, self.observation) {

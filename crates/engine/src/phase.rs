@@ -156,6 +156,8 @@ pub(super) fn advance(
             let conditions = if starts { count_conditions(step_plan, status, context.now) } else { 0 };
             let due_at = status.due_at.take().unwrap_or(context.now);
             if conditions > 0 && monitor::delays_conditions(section, &step_plan.conditions(), due_at, context) {
+                let failure = monitor::find_failure(section, &step_plan.conditions(), context);
+                phase.had_outage |= outages::is_evaluation_late(due_at, failure, context);
                 status.due_at = Some(due_at);
                 continue;
             }
@@ -212,7 +214,8 @@ fn is_phase_wanted(
     let has_started = phase.steps.iter().any(|step| step.state != StepState::Waiting || step.attempt > 0);
     let Some(when) = plan.when.as_ref().filter(|_| !has_started && !section.suspended) else { return true };
     if monitor::delays_conditions(section, &std::iter::once(when), phase.started_at, context) {
-        outages::record_late_evaluation(phase, phase.started_at, context);
+        let failure = monitor::find_failure(section, &std::iter::once(when), context);
+        phase.had_outage |= outages::is_evaluation_late(phase.started_at, failure, context);
         return false;
     }
     let result = match monitor::find_failure(section, &std::iter::once(when), context) {

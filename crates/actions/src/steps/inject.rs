@@ -59,9 +59,8 @@ fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
 /// Returns what the status of the injection means for the step.
 fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
     let status = FailureInjectionStatus::deserialize(&object["status"]).unwrap_or_default();
-    let has_outage =
-        status.had_outage || [reason::SERVER_UNAVAILABLE, reason::CLUSTER_UNREACHABLE].contains(&&*status.reason);
-    if has_outage && matches!(status.phase, InjectionPhase::Pending | InjectionPhase::Injecting) {
+    let has_outage = [reason::SERVER_UNAVAILABLE, reason::CLUSTER_UNREACHABLE].contains(&&*status.reason);
+    if has_outage && status.phase == InjectionPhase::Pending {
         return StepObservation::Pending { message: describe("", &status), reason: String::new() };
     }
     if !status.phase.is_final() {
@@ -232,5 +231,18 @@ mod tests {
         let StepObservation::Finished(result) = observation else { panic!("{observation:?}") };
         assert_eq!(result.failure, None);
         assert_eq!(result.skipped.unwrap().0, reason::NO_MATCHING_TARGET);
+    }
+
+    #[tokio::test]
+    async fn only_current_outage_delays_start_of_injection() {
+        for (status, is_delayed) in [
+            (json!({"phase": "Pending", "reason": reason::CLUSTER_UNREACHABLE}), true),
+            (json!({"phase": "Injecting", "hadOutage": true}), false),
+        ] {
+            let step = json!({"inject": {"template": {"target": {"name": "a"}, "podKill": {}}}});
+            let observation =
+                with_step(step, |_, _| None, async |ctx| evaluate_status(ctx, json!({"status": status}))).await;
+            assert_eq!(matches!(observation, StepObservation::Pending { .. }), is_delayed);
+        }
     }
 }

@@ -254,8 +254,7 @@ impl InjectionMachine<'_> {
     /// Returns whether an interruption of the operator has delayed the confirmation of the fault or its revert.
     fn has_missed_start_or_end(&self) -> bool {
         let (status, Some(interrupted_at)) = (&self.status, self.observations.interrupted_at) else { return false };
-        let injecting_until = status.injected_at.or(status.revert_started_at).or(Some(self.now));
-        let periods = [status.journaled_at.zip(injecting_until), status.deadline.zip(status.reverted_at)];
+        let periods = [status.journaled_at.zip(status.injected_at), status.deadline.zip(status.reverted_at)];
         let is_delayed = |(due, done): (DateTime<Utc>, DateTime<Utc>)| {
             due + MAX_CHECK_GAP < interrupted_at && interrupted_at <= done
         };

@@ -506,3 +506,18 @@ fn pending_alerts_do_not_displace_alert_that_fails_cycle() {
     world.evaluate_subjects(6, 1, &subjects);
     assert!(world.alerts().contains(&("errors", Resolved)), "{:?}", world.alerts());
 }
+
+#[test]
+fn wait_for_missing_object_of_monitor_is_not_outage() {
+    let monitor =
+        json!({"name": "m", "resource": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}, "value": "1"});
+    let steps = json!([{"name": "a", "assert": {"conditions": [{"expression": "monitors.m.samples > 0"}]}}]);
+    for has_failed in [true, false] {
+        let mut world = start(json!({"monitors": [monitor], "phases": [{"name": "p", "steps": steps}]}));
+        if has_failed {
+            world.evaluate(1, None);
+        }
+        let phase = world.advance_seconds(20).current_section.unwrap().phases.remove(0);
+        assert_eq!((phase.had_outage, phase.delayed_at), (!has_failed, None));
+    }
+}
