@@ -287,11 +287,14 @@ impl InjectionMachine<'_> {
     /// Fails an aborted injection if its fault was overdue and the revert shows that the fault never became active.
     fn report_missed_fault(&mut self) {
         let status = &self.status;
+        let is_missed = |entry: &&JournalEntry| entry.injected_at.is_none() && entry.state != EntryState::TargetDeleted;
+        // A drain evicts its pods one after the other.
+        let is_drain = self.plan.is_ok_and(|plan| matches!(plan.fault, Fault::Node(_)));
         if status.termination_reason == reason::ABORTED
             && status.failure_message.is_empty()
-            && status.injected_at.is_none()
+            && !(is_drain && status.injected_at.is_some())
             && self.is_overdue(status.journaled_at, status.revert_started_at.unwrap_or(self.now))
-            && let Some(entry) = status.journal.first()
+            && let Some(entry) = status.journal.iter().find(is_missed)
         {
             self.report_failure(&describe_missed_target(entry));
         }

@@ -744,6 +744,8 @@ fn aborted_injection_fails_if_its_fault_was_overdue() {
         let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
         let status = world.injection.status.as_mut().unwrap();
         (status.phase, status.injected_at) = (InjectionPhase::Injecting, None);
+        // The fault has reached another target.
+        status.journal.push(JournalEntry { revert: RevertAction::Nothing, ..status.journal[0].clone() });
         status.journal[0] =
             JournalEntry { revert: RevertAction::Restore { manifest: json!({}) }, ..JournalEntry::default() };
         world.advance_time(TimeDelta::seconds(seconds));
