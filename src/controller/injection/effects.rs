@@ -96,6 +96,14 @@ async fn check_fault(context: &FaultContext<'_>, entry: &JournalEntry, is_last: 
     result.unwrap_or(Some(MISSED_CHECK)).filter(|it| is_last || !matches!(it, EntryObservation::Retrying { .. }))
 }
 
+/// Returns whether a search for targets has failed or was slow. With a probe, the system can be the cause of a slow search.
+fn has_outage(search: &TargetSearch, plan: &Result<InjectionPlan, PlanError>, started_at: Instant) -> bool {
+    let outages = [reason::SERVER_UNAVAILABLE, reason::CLUSTER_UNREACHABLE];
+    let has_probe = plan.iter().flat_map(|plan| &plan.target).any(|target| target.probe.is_some());
+    matches!(search, TargetSearch::NotYet { reason, .. } if outages.contains(&reason.as_str()))
+        || !has_probe && started_at.elapsed() > SLOW_TASK_TIME
+}
+
 /// Returns the cached injections without their specs.
 fn without_specs(all: &[Arc<CachedInjection>]) -> impl Iterator<Item = &FailureInjection> {
     all.iter().map(|it| it.without_spec())
@@ -143,8 +151,7 @@ impl InjectionReconciler<'_> {
                         matches!(found, TargetSearch::NotYet { .. } | TargetSearch::NoMatch { .. }),
                         None,
                     );
-                    let outages = [reason::SERVER_UNAVAILABLE, reason::CLUSTER_UNREACHABLE];
-                    if matches!(&found, TargetSearch::NotYet { reason, .. } if outages.contains(&reason.as_str())) {
+                    if has_outage(&found, plan, decided_at) {
                         self.cache.record_interruption();
                     }
                     observations.search = Some(found);
