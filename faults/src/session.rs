@@ -131,7 +131,7 @@ pub async fn run(setup: &Setup, script: Script) -> Result<Outcome> {
     let processes = start_operators(setup, &script, &sandbox, &directory, &state, &mut tasks).await?;
     tasks.spawn(serve_http(http));
     let toxics = start_toxiproxy_proxy(&toxiproxy, &processes, &state, &mut tasks).await?;
-    let runs = workload::runs(&format!("http://{address}/"));
+    let runs = workload::runs(&format!("http://{address}/"), script.operators > 1 && !script.election);
     let at = (chrono::Utc::now() + INJECTION_DELAY).to_rfc3339_opts(chrono::SecondsFormat::Secs, true);
     let injections = injections::injections(&toxics, &sandbox.node, &at);
     sandbox.create_runs(&runs).await?;

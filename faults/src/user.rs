@@ -279,7 +279,8 @@ pub fn has_finished(run: &Version) -> bool {
 
 fn have_others_finished(state: &SessionState) -> bool {
     let newest = newest(state);
-    newest.len() >= workload::runs("").len() && newest.iter().filter(|run| run.name() != DENIED).all(has_finished)
+    newest.len() >= workload::runs("", false).len()
+        && newest.iter().filter(|run| run.name() != DENIED).all(has_finished)
 }
 
 fn steps<'a>(status: &'a Value, name: &'a str) -> impl Iterator<Item = &'a Value> {

@@ -53,16 +53,17 @@ fn nap(name: &str, duration: &str) -> Value {
 /// Returns all runs. `http` is the URL of a server that responds with JSON and status code 200.
 ///
 /// A step must not change a field that an `apply` step has set. If two operators run, both can send the request of the `apply` step, and
-/// the slower request would overwrite the later change.
+/// the slower request would overwrite the later change. With `has_two_leaders`, both can also execute a `delete` step, so the
+/// slower one must accept a missing object.
 #[must_use]
-pub fn runs(http: &str) -> Vec<Run> {
+pub fn runs(http: &str, has_two_leaders: bool) -> Vec<Run> {
     let run = |name, expected, spec| Run { name, expected, spec };
     let phase = Expected::Phase;
     let single_phase = |steps: Value| json!([{"name": "work", "steps": steps}]);
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "thing"});
     vec![
         run("pods", phase("Succeeded"), pods()),
-        run("objects", phase("Succeeded"), objects(http, &map)),
+        run("objects", phase("Succeeded"), objects(http, &map, has_two_leaders)),
         run("scaled", phase("Succeeded"), scaled()),
         run(
             "failing",
@@ -135,7 +136,7 @@ fn pods() -> Value {
     })
 }
 
-fn objects(http: &str, map: &Value) -> Value {
+fn objects(http: &str, map: &Value, has_two_leaders: bool) -> Value {
     // The step fails if the operator evaluates an older state than that of the previous step (S13).
     let expect = |condition: &str| json!({"objectRef": map, "successCondition": condition, "failureCondition": format!("object == null || !({condition})")});
     json!({
@@ -150,7 +151,7 @@ fn objects(http: &str, map: &Value) -> Value {
                     "manifest": {"apiVersion": "v1", "kind": "ConfigMap", "data": {"ready": "no"}}}},
                 {"name": "request", "http": {"url": http}, "outputs": [{"name": "code", "value": "response.status"}]},
             ]},
-            {"name": "delete", "steps": [{"name": "thing", "delete": {"objectRef": map, "ignoreNotFound": false}}]},
+            {"name": "delete", "steps": [{"name": "thing", "delete": {"objectRef": map, "ignoreNotFound": has_two_leaders}}]},
         ],
     })
 }
