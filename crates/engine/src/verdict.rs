@@ -75,6 +75,12 @@ pub(super) fn evaluate(plan: &Plan, status: &SoakRunStatus) -> (&'static str, St
         Some(gap) => (reason, format!("{message}; {}", gap.message)),
         None => (reason, message),
     };
+    let (reason, message) = match find_untested_fault(plan, status) {
+        Some(name) if reason == reason::CRITERIA_MET => {
+            (reason::INCONCLUSIVE, format!("no cycle has tested the fault {name}; {message}"))
+        }
+        _ => (reason, message),
+    };
     let (reason, message) = apply_checks(reason, message, status);
     (reason, message + &describe_missing_faults(plan, status))
 }
@@ -104,15 +110,35 @@ fn apply_checks(reason: &'static str, message: String, status: &SoakRunStatus) -
     (reason, format!("{cause}; {counts}; {message}"))
 }
 
+/// Returns whether a step has injected its fault in at least one cycle.
+fn was_injected(step: &StepPlan, status: &SoakRunStatus) -> bool {
+    // Each reverted fault has this metric, unless there are too many metrics.
+    let name = format!("steps.{}.outputs.activeSeconds", step.path);
+    status.metrics.len() >= MAX_METRICS || status.metrics.iter().any(|metric| metric.name == name)
+}
+
+/// Returns the name of an entry in `injections` that was due but never injected. Ignores entries that the spec makes optional.
+fn find_untested_fault<'a>(plan: &'a Plan, status: &SoakRunStatus) -> Option<&'a str> {
+    let is_required = |step: &&StepPlan| {
+        let (Action::Inject(inject), Some(timing)) = (&step.action, &step.timing) else {
+            return false;
+        };
+        // These fields can be expressions.
+        let is_optional = inject.template.get("onNoTarget").is_some_and(|it| it != "Fail" && it != "Wait")
+            || inject.template.get("dryRun").is_some_and(|it| it != false);
+        !is_optional
+            && step.when.is_empty()
+            && timing.probability >= 1.0
+            && timing.cycle_interval <= status.cycles.completed
+    };
+    let steps = plan.phases.iter().filter(|phase| phase.when.is_none()).flat_map(|phase| &phase.steps);
+    steps.filter(is_required).find(|step| !was_injected(step, status)).map(|step| step.path.as_str())
+}
+
 /// Returns the end of a message about faults that were never injected, because a successful run has not tested them.
 fn describe_missing_faults(plan: &Plan, status: &SoakRunStatus) -> String {
-    // Each reverted fault has this metric, unless there are too many metrics.
-    let is_injected = |step: &StepPlan| {
-        status.metrics.len() >= MAX_METRICS
-            || status.metrics.iter().any(|metric| metric.name == format!("steps.{}.outputs.activeSeconds", step.path))
-    };
     let steps = plan.phases.iter().flat_map(|phase| &phase.steps);
-    let missing = steps.filter(|step| matches!(step.action, Action::Inject(_)) && !is_injected(step));
+    let missing = steps.filter(|step| matches!(step.action, Action::Inject(_)) && !was_injected(step, status));
     // The metrics have only the outputs of the last attempt.
     let name = |step: &StepPlan| format!("{}{}", step.path, if step.retry.is_some() { " (last attempt)" } else { "" });
     let names: Vec<String> = missing.map(name).take(5).collect();
@@ -183,8 +209,10 @@ pub(super) fn evaluate_early(plan: &Plan, status: &SoakRunStatus) -> Option<(&'s
 /// Returns whether the outcomes of the completed cycles determine the verdict.
 fn is_settled_by_cycles(plan: &Plan, status: &SoakRunStatus) -> bool {
     let (reason, _) = evaluate_criteria(plan, status);
-    // Each further cycle can fail a check, meet a coverage condition, or reduce the share of the run during which a monitor was failing.
+    // Each further cycle can fail a check, meet a coverage condition, inject a missing fault, or reduce the share of the run during
+    // which a monitor was failing.
     let is_open = !plan.criteria.checks.is_empty()
+        || find_untested_fault(plan, status).is_some()
         || monitor::longest_gap(plan, status).is_some_and(|gap| gap.is_long)
         || status.check_results().iter().any(|it| it.status.outcome != Outcome::Succeeded);
     match plan.criteria.early_stop {

@@ -24,7 +24,7 @@ fn injection_starts_in_its_cycles_after_initial_delay() {
     }
     let cycles: Vec<(&str, u32)> = world.started_steps.iter().map(|(key, _)| (key.phase.as_str(), key.cycle)).collect();
     assert_eq!((cycles, starts), (vec![("work", 2), ("work", 4)], vec![10 + 1 + 4, 30 + 1 + 4]));
-    assert_eq!(world.status().phase, RunPhase::Succeeded);
+    assert_eq!(world.status().cycles.succeeded, 5);
     assert_eq!(world.now - start, TimeDelta::seconds(50));
 }
 
@@ -44,7 +44,7 @@ fn start_injection() -> World {
 #[test]
 fn final_message_names_faults_that_were_never_injected() {
     for (active_seconds, expected) in [
-        (None, "1 of 1 cycles succeeded; faults that were never injected: fault"),
+        (None, "no cycle has tested the fault fault; 1 of 1 cycles succeeded; faults that were never injected: fault"),
         (Some(3.0), "1 of 1 cycles succeeded"),
     ] {
         let mut world = start_injection();
@@ -52,6 +52,25 @@ fn final_message_names_faults_that_were_never_injected() {
         let result = StepResult { outputs: outputs.into_iter().collect(), ..StepResult::succeeded() };
         world.finish_step(world.started_steps[0].0.clone(), result);
         assert_eq!(world.run_for(HOUR).message, expected);
+    }
+}
+
+#[test]
+fn run_is_inconclusive_if_required_fault_was_never_injected() {
+    for (field, value, verdict) in [
+        ("cycleInterval", json!(4), RunPhase::Inconclusive),
+        ("cycleInterval", json!(5), RunPhase::Succeeded),
+        ("when", json!("false"), RunPhase::Succeeded),
+        ("probability", json!("0.5"), RunPhase::Succeeded),
+        ("template", json!({"onNoTarget": "Wait"}), RunPhase::Inconclusive),
+        ("template", json!({"onNoTarget": "Skip"}), RunPhase::Succeeded),
+        ("template", json!({"dryRun": true}), RunPhase::Succeeded),
+    ] {
+        let mut injection = json!({"name": "late", "phase": "work", "initialDelay": "10s", "template": {}});
+        injection[field] = value;
+        let phase = json!({"name": "work", "steps": [{"name": "rest", "sleep": {"duration": "9s"}}]});
+        let status = World::new(json!({"cycles": 4, "phases": [phase], "injections": [injection]})).run_for(HOUR);
+        assert_eq!((status.phase, status.cycles.succeeded), (verdict, 4), "{injection}: {}", status.message);
     }
 }
 
