@@ -57,6 +57,11 @@ pub fn is_infrastructure(failure: &Failure) -> bool {
     failure.class == Some(FailureClass::Infrastructure) || NOT_STARTED.contains(&failure.reason.as_str())
 }
 
+/// Returns whether a reason means that the operator can't reach an API server.
+pub fn is_outage(reason: &str) -> bool {
+    [reason::SERVER_UNAVAILABLE, reason::CLUSTER_UNREACHABLE].contains(&reason)
+}
+
 /// Reasons why a run is interrupted, or why a cycle has tested nothing.
 const INTERRUPTED: [&str; 5] =
     [reason::NO_EFFECT, reason::ABORTED, reason::DELETED, reason::SPEC_CHANGED, reason::ALL_STEPS_SKIPPED];

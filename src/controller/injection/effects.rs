@@ -28,6 +28,7 @@ use soak_net::{
 };
 use soak_plan::{
     PlanError,
+    classify::is_outage,
     injection::{
         EntryObservation, InjectionEffect, InjectionObservations, InjectionPlan, RecoveryState, TargetSearch,
         find_deleted_owner, find_overlap, find_restoring_injection,
@@ -76,7 +77,7 @@ impl Task {
 }
 
 /// Result of a task: the index of its journal entry, the task, its observation, and the time until which it is retried every second.
-type TaskResult = (usize, Task, Option<EntryObservation>, Option<Instant>);
+type EntryResult = (usize, Task, Option<EntryObservation>, Option<Instant>);
 
 /// Returns the names of the requested tasks that can have a backoff.
 pub(super) fn task_names(effects: &[InjectionEffect]) -> Vec<String> {
@@ -98,9 +99,8 @@ async fn check_fault(context: &FaultContext<'_>, entry: &JournalEntry, is_last: 
 
 /// Returns whether a search for targets has failed or was slow. With a probe, the system can be the cause of a slow search.
 fn has_outage(search: &TargetSearch, plan: &Result<InjectionPlan, PlanError>, started_at: Instant) -> bool {
-    let outages = [reason::SERVER_UNAVAILABLE, reason::CLUSTER_UNREACHABLE];
     let has_probe = plan.iter().flat_map(|plan| &plan.target).any(|target| target.probe.is_some());
-    matches!(search, TargetSearch::NotYet { reason, .. } if outages.contains(&reason.as_str()))
+    matches!(search, TargetSearch::NotYet { reason, .. } if is_outage(reason))
         || !has_probe && started_at.elapsed() > SLOW_TASK_TIME
 }
 
@@ -342,7 +342,7 @@ impl InjectionReconciler<'_> {
     }
 
     /// Stores the results of tasks and schedules their retries. Returns whether there are new observations.
-    fn record_results(&self, done: Vec<TaskResult>, observations: &mut InjectionObservations) -> bool {
+    fn record_results(&self, done: Vec<EntryResult>, observations: &mut InjectionObservations) -> bool {
         let mut has_changed = false;
         for (index, task, observation, pending_until) in done {
             let retry = match observation.as_ref().map(EntryObservation::state) {

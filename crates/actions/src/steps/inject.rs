@@ -22,6 +22,7 @@ use soak_api::{
 };
 use soak_net::cluster::{access::Permission, error::ApiFailure};
 use soak_plan::{
+    classify::is_outage,
     injection::InjectionPlan,
     observations::{StepObservation, StepResult},
 };
@@ -59,8 +60,7 @@ fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
 /// Returns what the status of the injection means for the step.
 fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
     let status = FailureInjectionStatus::deserialize(&object["status"]).unwrap_or_default();
-    let has_outage = [reason::SERVER_UNAVAILABLE, reason::CLUSTER_UNREACHABLE].contains(&&*status.reason);
-    if has_outage && status.phase == InjectionPhase::Pending {
+    if is_outage(&status.reason) && status.phase == InjectionPhase::Pending {
         return StepObservation::Pending { message: describe("", &status), reason: String::new() };
     }
     if !status.phase.is_final() {

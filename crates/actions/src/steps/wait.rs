@@ -16,7 +16,7 @@ use soak_net::{
 use soak_plan::observations::{CATCH_UP_TIME, StepObservation};
 
 /// Result of a failed request. The controller repeats the request.
-const NOT_STARTED: StartedStep = StartedStep::without_handle(StepObservation::Unknown);
+const TRY_AGAIN: StartedStep = StartedStep::without_handle(StepObservation::Unknown);
 
 impl StepKind for WaitStep {
     const PERMISSIONS: &'static str = "`list` and `watch` on the kind of the object";
@@ -25,13 +25,13 @@ impl StepKind for WaitStep {
         let target = match ctx.resolve(&self.object_ref).await {
             Ok(target) => target,
             Err(ObjectError::Invalid(result)) => return StartedStep::finished(result),
-            Err(ObjectError::Request(failure)) if failure.class == Class::Transient => return NOT_STARTED,
+            Err(ObjectError::Request(failure)) if failure.class == Class::Transient => return TRY_AGAIN,
             // The kind may be installed later. The timeout of the step limits the wait.
             Err(ObjectError::Request(failure)) => return StartedStep::without_handle(running(failure.message)),
         };
         let lease = match ctx.watch(&target) {
             Ok(lease) => lease,
-            Err(failure) if failure.class == Class::Transient => return NOT_STARTED,
+            Err(failure) if failure.class == Class::Transient => return TRY_AGAIN,
             Err(failure) => return StartedStep::finished(failed_request(&failure)),
         };
         // The operator notices an outage of another cluster only with its next check.
@@ -43,7 +43,7 @@ impl StepKind for WaitStep {
             && let Err(failure) = target.refresh().await
             && failure.class == Class::Transient
         {
-            return NOT_STARTED;
+            return TRY_AGAIN;
         }
         let handle = StepHandle { lease: Some(lease), ..StepHandle::default() };
         // The reconcile evaluates the conditions of its steps one by one. Here, each step would have a copy of the object.
