@@ -21,7 +21,7 @@ use soak_api::{
 };
 
 /// Creates a namespace that allows injections, with the permissions that they need.
-async fn create_namespace() -> Namespace {
+pub async fn create_namespace() -> Namespace {
     let namespace = Namespace::create("inject").await;
     namespace
         .apply(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace.name, "labels": {"soak.dev/injection": "allowed"}}}))
@@ -39,7 +39,7 @@ async fn create_namespace() -> Namespace {
     namespace
 }
 
-fn start_operator(namespace: &Namespace) -> Operator {
+pub fn start_operator(namespace: &Namespace) -> Operator {
     Operator::start_in_namespace(namespace, &operator_namespace(namespace), &[])
 }
 
@@ -48,17 +48,17 @@ fn operator_namespace(namespace: &Namespace) -> String {
     format!("{}-operator", namespace.name)
 }
 
-fn injections(namespace: &Namespace) -> Api<FailureInjection> {
+pub fn injections(namespace: &Namespace) -> Api<FailureInjection> {
     Api::namespaced(namespace.client.clone(), &namespace.name)
 }
 
-async fn inject(namespace: &Namespace, name: &str, mut spec: Value) -> FailureInjection {
+pub async fn inject(namespace: &Namespace, name: &str, mut spec: Value) -> FailureInjection {
     spec["serviceAccountName"] = json!("soak");
     let injection = json!({"apiVersion": "soak.dev/v1alpha1", "kind": "FailureInjection", "metadata": {"name": name}, "spec": spec});
     injections(namespace).create(&PostParams::default(), &serde_json::from_value(injection).unwrap()).await.unwrap()
 }
 
-async fn wait_until(namespace: &Namespace, name: &str, phase: InjectionPhase) -> FailureInjection {
+pub async fn wait_until(namespace: &Namespace, name: &str, phase: InjectionPhase) -> FailureInjection {
     let api = injections(namespace);
     wait_for(&format!("phase {} of injection {name}", phase.as_str()), || async {
         let injection = api.get(name).await.ok()?;

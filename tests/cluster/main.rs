@@ -12,6 +12,7 @@ mod faults_node;
 mod full_run;
 mod injections;
 mod input;
+mod kinds;
 mod kubectl_soak;
 mod lifecycle;
 mod many_cycles;

@@ -133,7 +133,11 @@ impl Namespace {
         let plural = format!("{}s", kind.to_lowercase());
         let version = object["apiVersion"].as_str().unwrap();
         let root = if version.contains('/') { format!("/apis/{version}") } else { format!("/api/{version}") };
-        let parent = if kind == "Namespace" { String::new() } else { format!("/namespaces/{}", self.name) };
+        let parent = if kind == "Namespace" || kind.starts_with("ClusterRole") {
+            String::new()
+        } else {
+            format!("/namespaces/{}", self.name)
+        };
         let name = object["metadata"]["name"].as_str().unwrap();
         let uri = format!("{root}{parent}/{plural}/{name}?fieldManager=test&force=true");
         let request = http::Request::patch(uri)

@@ -114,7 +114,7 @@ impl ScheduleReconciler<'_> {
         let resource = ApiResource::erase::<SoakRun>(&());
         let kind = Kind { resource, namespaced: true, watchable: true, scalable: false };
         let namespace = self.schedule.namespace().unwrap_or_default();
-        Ok(ObjectClient { kind, namespace, name: name.to_owned(), client, watches: cluster.watches.clone() })
+        Ok(cluster.object(client, kind, &namespace, name))
     }
 
     /// Validates the run template with a server-side dry run, and checks the permissions that the schedule needs to

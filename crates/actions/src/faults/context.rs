@@ -209,9 +209,9 @@ impl FaultContext<'_> {
             .map_err(|error| ApiFailure::definite(Class::Invalid, error.to_string()))
     }
 
-    /// Returns a client for an object. The object may not exist.
+    /// Returns a client for an object. The object may not exist. If its UID is known, the client can use another API version.
     pub(crate) async fn resolve(&self, object: &ObjectRef) -> Result<ObjectClient, ApiFailure> {
-        let ObjectRef { api_version, kind, namespace, name, uid: _ } = object;
+        let ObjectRef { api_version, kind, namespace, name, uid } = object;
         let namespace = if namespace.is_empty() { &self.injection.namespace } else { namespace };
         for text in [name, namespace] {
             if !is_path_segment(text) {
@@ -219,9 +219,13 @@ impl FaultContext<'_> {
             }
         }
         let client = self.client()?;
-        let kind = self.cluster.kinds.get(&client, &group_version_kind(api_version, kind)).await?;
-        let watches = self.cluster.watches.clone();
-        Ok(ObjectClient { kind, namespace: namespace.clone(), name: name.clone(), client, watches })
+        let (kinds, gvk) = (&self.cluster.kinds, group_version_kind(api_version, kind));
+        let kind = if uid.is_empty() {
+            kinds.get(&client, &gvk).await?
+        } else {
+            kinds.get_in_any_version(&client, &gvk).await?
+        };
+        Ok(self.cluster.object(client, kind, namespace, name))
     }
 
     /// Returns whether the decision for an effect is too old to act on it.

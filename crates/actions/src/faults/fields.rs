@@ -107,6 +107,12 @@ async fn look_up_target(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Result<
         Some(object) if uid(&object) != entry.target.uid && !soak_api::test_switches::is_disabled("target-uid") => {
             TargetLookup::Missing(format!("{title} was replaced by another object"))
         }
+        // The fields can have other paths in another version.
+        Some(_) if target.kind.resource.api_version != entry.target.api_version => {
+            let message =
+                format!("the API server no longer serves {}; enable this version in the CRD", entry.target.api_version);
+            return Err(ApiFailure::definite(Class::Other, message));
+        }
         Some(object) => TargetLookup::Object(Box::new(target), to_json(&object)),
     })
 }

@@ -184,8 +184,7 @@ async fn helper_client(
     let client = ctx.cluster.clients.client(&account);
     let client = client.map_err(|error| ApiFailure::definite(Class::Invalid, error.to_string()))?;
     let kind = ctx.cluster.kinds.get(&client, &group_version_kind("v1", "Pod")).await?;
-    let watches = ctx.cluster.watches.clone();
-    Ok(ObjectClient { kind, namespace: namespace.clone(), name: name.to_owned(), client, watches })
+    Ok(ctx.cluster.object(client, kind, namespace, name))
 }
 
 fn helper_pod_spec<'a>(

@@ -16,7 +16,13 @@ use soak_api::{
 };
 use soak_net::{
     clock,
-    cluster::{access::Permission, error::Class, kinds::uid, pod_summary::convert_time, watches::Lease},
+    cluster::{
+        access::Permission,
+        error::{ApiFailure, Class},
+        kinds::{group_version_kind, uid},
+        pod_summary::convert_time,
+        watches::Lease,
+    },
 };
 use soak_plan::observations::{StepObservation, StepResult};
 
@@ -42,6 +48,22 @@ fn watch_deletion(ctx: &StepContext<'_>, lease: Option<Lease>, object: &DynamicO
     StartedStep::with_handle(deleting(ctx, "the object is being deleted".into()), handle)
 }
 
+/// Returns the result of a step whose kind the API server doesn't serve. The object can still exist in another version of the kind.
+async fn finish_without_kind(ctx: &StepContext<'_>, reference: &ResourceRef, missing: ApiFailure) -> StartedStep {
+    if let (Ok(ResourceRef { api_version, kind, .. }), Ok(client)) = (render_reference(ctx, reference), ctx.client()) {
+        let gvk = group_version_kind(&api_version, &kind);
+        match ctx.cluster.kinds.get_in_any_version(&client, &gvk).await {
+            // The group of a CRD has a dot. Other kinds can't be uninstalled, so they are misspelled.
+            Err(failure) if failure.is_not_found() && gvk.group.contains('.') => {
+                return StartedStep::finished(StepResult::succeeded());
+            }
+            Err(failure) => return retry_or_fail(&failure).await,
+            Ok(_) => {}
+        }
+    }
+    ObjectError::Request(missing).into_started_step().await
+}
+
 impl StepKind for DeleteStep {
     const PERMISSIONS: &'static str =
         "`get` and `delete` on the kind of the object. Also `list` and `watch`, unless `wait` is `false`";
@@ -49,6 +71,9 @@ impl StepKind for DeleteStep {
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         let target = match ctx.resolve(&self.object_ref).await {
             Ok(target) => target,
+            Err(ObjectError::Request(failure)) if failure.is_not_found() && self.ignore_not_found => {
+                return finish_without_kind(ctx, &self.object_ref, failure).await;
+            }
             Err(error) => return error.into_started_step().await,
         };
         let is_first_request = clock::now() - ctx.started_at <= FIRST_REQUEST_WINDOW;
@@ -61,6 +86,9 @@ impl StepKind for DeleteStep {
                 ));
             }
             Ok(_) => return StartedStep::finished(StepResult::succeeded()),
+            Err(failure) if failure.is_not_found() && self.ignore_not_found => {
+                return finish_without_kind(ctx, &self.object_ref, failure).await;
+            }
             Err(failure) => return retry_or_fail(&failure).await,
         };
         let lease = match self.wait.then(|| ctx.watch(&target)).transpose() {
@@ -82,6 +110,9 @@ impl StepKind for DeleteStep {
         let target = match ctx.resolve(&self.object_ref).await {
             Ok(target) => target,
             Err(ObjectError::Invalid(result)) => return StartedStep::finished(result),
+            Err(ObjectError::Request(failure)) if failure.is_not_found() => {
+                return finish_without_kind(ctx, &self.object_ref, failure).await;
+            }
             Err(ObjectError::Request(_)) => return StartedStep::without_handle(StepObservation::Unknown),
         };
         match target.get().await {

@@ -23,6 +23,9 @@ use soak_plan::{
 
 pub(super) use soak_net::cluster::object::{ObjectClient, PatchKind, WriteMode, is_path_segment};
 
+/// Message of a step that waits, because the CRD of its object may be installed again.
+const MISSING_KIND: &str = "the API server does not serve the kind of the object";
+
 /// Reason why there is no client for an object.
 pub(super) enum ObjectError {
     /// The step is invalid.
@@ -67,8 +70,7 @@ impl StepContext<'_> {
         let client = self.client().map_err(ObjectError::Request)?;
         let kind = self.cluster.kinds.get(&client, &group_version_kind(api_version, kind)).await;
         let kind = kind.map_err(ObjectError::Request)?;
-        let watches = self.cluster.watches.clone();
-        Ok(ObjectClient { kind, namespace: namespace.to_owned(), name: name.clone(), client, watches })
+        Ok(self.cluster.object(client, kind, namespace, name))
     }
 
     pub(super) fn watch(&self, target: &ObjectClient) -> Result<Lease, ApiFailure> {
@@ -106,10 +108,14 @@ pub(super) enum WatchedObject {
 /// Reads an object from its watch.
 pub(super) fn watched_object(lease: &Lease) -> WatchedObject {
     match lease.lookup() {
+        Lookup::Syncing if lease.lacks_kind() => WatchedObject::Unavailable(running(MISSING_KIND)),
         Lookup::Syncing => WatchedObject::Unavailable(StepObservation::Unknown),
         Lookup::Absent => WatchedObject::Object(Value::Null),
         Lookup::Present(object) => WatchedObject::Object(serde_json::to_value(&*object).unwrap_or_default()),
         Lookup::Failed { message, transient: true, .. } => WatchedObject::Unavailable(running(message)),
+        Lookup::Failed { reason, .. } if reason == reason::NOT_FOUND => {
+            WatchedObject::Unavailable(running(MISSING_KIND))
+        }
         Lookup::Failed { reason, message, transient: false } => {
             WatchedObject::Unavailable(StepObservation::Finished(StepResult::failed(reason, message)))
         }

@@ -64,15 +64,14 @@ pub async fn delete_tracked_object(
         Ok(client) => client,
         Err(error) => return DeleteResult::Denied { message: error.to_string() },
     };
-    let kind = match cluster.kinds.get(&client, &group_version_kind(api_version, kind)).await {
+    let kind = match cluster.kinds.get_in_any_version(&client, &group_version_kind(api_version, kind)).await {
         Ok(kind) => kind,
         Err(failure) if matches!(failure.class, Class::NotFound | Class::Invalid) => {
             return DeleteResult::KindNotServed;
         }
         Err(failure) => return to_delete_result(failure),
     };
-    let watches = cluster.watches.clone();
-    let target = ObjectClient { kind, namespace: namespace.clone(), name: name.clone(), client, watches };
+    let target = cluster.object(client, kind, namespace, name);
     let object = match target.get().await {
         Ok(Some(object)) => object,
         Ok(None) => return DeleteResult::Deleted,
@@ -134,7 +133,6 @@ async fn check_namespace(cluster: &Cluster, target: &ObjectClient, failure: ApiF
 
 fn to_delete_result(failure: ApiFailure) -> DeleteResult {
     match failure.class {
-        Class::NotFound => DeleteResult::Deleted,
         Class::Forbidden | Class::ImpersonationDenied => DeleteResult::Denied { message: failure.message },
         _ => DeleteResult::Failed { message: failure.message },
     }

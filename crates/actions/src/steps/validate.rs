@@ -15,7 +15,7 @@ use super::{
     dry_run::DryRunError,
     permissions::{Reference, object_ref, required_permissions},
 };
-use soak_api::{each_kind, names::reason, status::SectionKind};
+use soak_api::{each_kind, names::reason, status::SectionKind, step::Action};
 use soak_net::{
     clock,
     cluster::{
@@ -23,6 +23,7 @@ use soak_net::{
         access::{Permission, describe_missing_permissions},
         connections::RunClusters,
         error::{ApiFailure, Class},
+        kinds::group_version_kind,
     },
     fair,
 };
@@ -140,13 +141,16 @@ fn sample_key(section: SectionKind, phase: &str, step: &StepPlan) -> StepKey {
 #[derive(Default)]
 struct CreatedObjects {
     namespaces: BTreeSet<String>,
-    has_crds: bool,
+    may_have_crds: bool,
 }
 
 impl CreatedObjects {
     fn of<'a>(contexts: impl Iterator<Item = &'a StepContext<'a>>) -> Self {
         let mut created = Self::default();
         for ctx in contexts {
+            // A pod of the setup can run an installer, such as Helm.
+            created.may_have_crds |=
+                ctx.key.section == SectionKind::Setup && matches!(ctx.step.action, Action::Pod(_) | Action::Job(_));
             if ctx.step.action.created_object().is_none() {
                 continue;
             }
@@ -155,7 +159,7 @@ impl CreatedObjects {
                 "Namespace" => {
                     created.namespaces.insert(object.name);
                 }
-                "CustomResourceDefinition" => created.has_crds = true,
+                "CustomResourceDefinition" => created.may_have_crds = true,
                 _ => {}
             }
         }
@@ -194,7 +198,9 @@ async fn check_namespaces<'a>(
 ) -> Result<(), Validation> {
     let mut required: BTreeMap<String, &str> = BTreeMap::new();
     for ctx in contexts {
+        // The permissions for a missing kind were not checked, so the user must not learn whether the namespace exists.
         if let Reference::Known(it) = object_ref(ctx)
+            && cluster.kinds.cached(&group_version_kind(&it.api_version, &it.kind)).is_some()
             && let Some(namespace) =
                 it.namespace.filter(|namespace| !namespace.is_empty() && *namespace != ctx.run.namespace)
         {
@@ -231,7 +237,7 @@ async fn check_permissions<'a>(
             Ok(all) => all.into_iter().for_each(|permission| {
                 permissions.entry(permission).or_insert_with(|| ctx.step.field.clone());
             }),
-            Err(failure) if failure.is_not_found() && created.has_crds => {}
+            Err(failure) if failure.is_not_found() && created.may_have_crds => {}
             Err(failure) if failure.class == Class::Invalid => {
                 return Err(invalid(ctx, reason::INVALID_SPEC, &failure.message));
             }
@@ -272,7 +278,7 @@ async fn dry_run_step(ctx: &StepContext<'_>, created: &CreatedObjects) -> Result
         }
         Err(DryRunError::Rejected(failure)) => failure,
     };
-    let creates_objects = created.has_crds || !created.namespaces.is_empty();
+    let creates_objects = created.may_have_crds || !created.namespaces.is_empty();
     match failure.class {
         Class::NotFound if creates_objects => Ok(()),
         // A step waits until the quota has room.

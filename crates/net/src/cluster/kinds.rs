@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::APIGroup;
 use kube::{
     Api, Client, Resource,
     api::{ApiResource, DynamicObject, GroupVersionKind},
@@ -21,8 +22,8 @@ use super::{
 
 /// Time after which a kind is requested again. Its CRD may have been replaced by one with another scope.
 const FOUND_TTL: Duration = Duration::from_mins(10);
-/// Time after which a missing kind is requested again. Its CRD may have been created since.
-const MISSING_TTL: Duration = Duration::from_secs(5);
+/// Maximum number of versions of a group in which a kind is searched.
+const MAX_VERSIONS: usize = 16;
 /// Maximum number of cached kinds.
 const MAX_KINDS: NonZeroUsize = NonZeroUsize::new(512).expect("not zero");
 
@@ -102,8 +103,9 @@ impl KindCache {
                 format!("apiVersion `{}` and kind `{}` are not valid", gvk.api_version(), gvk.kind),
             ));
         }
-        if let Some(answer) = self.fresh_result(gvk) {
-            return answer;
+        // A missing kind is always requested again, because the previous step can have installed it.
+        if let Some(Ok(kind)) = self.fresh_result(gvk) {
+            return Ok(kind);
         }
         let answer = if self.is_missing(gvk) {
             discover_kind(client, gvk).await
@@ -120,10 +122,44 @@ impl KindCache {
             let known = self.cached(gvk).filter(|_| failure.class == Class::Transient);
             return known.ok_or(failure.clone());
         }
-        let keep = if answer.is_ok() { FOUND_TTL } else { MISSING_TTL };
-        let entry = Entry { result: answer.clone(), expires_at: Instant::now() + keep };
+        let entry = Entry { result: answer.clone(), expires_at: Instant::now() + FOUND_TTL };
         self.0.lock().unwrap_or_else(PoisonError::into_inner).put(gvk.clone(), entry);
         answer
+    }
+
+    /// Returns a kind like [`get`](Self::get), but in another version if the server no longer serves the requested one. Objects remain when
+    /// an upgrade removes a version from their CRD.
+    pub async fn get_in_any_version(&self, client: &Client, gvk: &GroupVersionKind) -> Result<Kind, ApiFailure> {
+        let missing = match self.get(client, gvk).await {
+            Err(failure) if failure.is_not_found() && !gvk.group.is_empty() => failure,
+            result => return result,
+        };
+        let request = http::Request::get(format!("/apis/{}", gvk.group)).body(Vec::new());
+        let request = request.map_err(|error| ApiFailure::definite(Class::Invalid, error.to_string()))?;
+        let versions = match client.request::<APIGroup>(request).await.map_err(ApiFailure::from) {
+            Err(failure) if failure.is_not_found() => Vec::new(),
+            result => result?.versions,
+        };
+        for version in versions.into_iter().take(MAX_VERSIONS) {
+            let other = GroupVersionKind { version: version.version, ..gvk.clone() };
+            if is_valid_kind(&other) {
+                match discover_kind(client, &other).await {
+                    Err(failure) if failure.is_not_found() => {}
+                    result => return result,
+                }
+            }
+        }
+        Err(missing)
+    }
+
+    /// Removes all versions of the kind that a CRD defines. The next request then waits until the server has loaded the CRD.
+    pub(super) fn remove_defined_by(&self, crd: &DynamicObject) {
+        let spec = &crd.data["spec"];
+        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_defined = |gvk: &&GroupVersionKind| spec["group"] == gvk.group && spec["names"]["kind"] == gvk.kind;
+        for gvk in entries.iter().map(|(gvk, _)| gvk).filter(is_defined).cloned().collect::<Vec<_>>() {
+            entries.pop(&gvk);
+        }
     }
 
     /// Removes a kind from the cache. Call this function if the server doesn't know the resource.

@@ -31,7 +31,8 @@ use self::{
     access::Permission,
     client::{Account, ImpersonatingClients},
     error::{ApiFailure, Class},
-    kinds::KindCache,
+    kinds::{Kind, KindCache},
+    object::ObjectClient,
     pods::PodCache,
     success_cache::SuccessCache,
     watches::Watches,
@@ -115,6 +116,12 @@ impl Cluster {
         }
         let namespaces: Api<Namespace> = Api::all(self.clients.operator().clone());
         Ok(namespaces.get_metadata_opt(name).await?.map(|namespace| namespace.metadata))
+    }
+
+    /// Returns a client for an object of this cluster. The object may not exist.
+    pub fn object(&self, client: Client, kind: Kind, namespace: &str, name: &str) -> ObjectClient {
+        let (watches, kinds) = (self.watches.clone(), self.kinds.clone());
+        ObjectClient { kind, namespace: namespace.to_owned(), name: name.to_owned(), client, watches, kinds }
     }
 
     /// Returns whether a namespace is being deleted or no longer exists. Returns false if the API server does not respond.
@@ -233,7 +240,7 @@ mod tests {
     use kube::{api::ApiResource, client::Body};
     use tower::BoxError;
 
-    use super::{kinds::Kind, *};
+    use super::*;
     use crate::fair;
 
     #[tokio::test]

@@ -1,5 +1,7 @@
 //! Access to one object in a cluster.
 
+use std::sync::Arc;
+
 use http::{Method, Request};
 use kube::{
     Api, Client,
@@ -10,7 +12,7 @@ use serde_json::Value;
 use super::{
     confirm::retry_until_confirmed,
     error::{ApiFailure, Class},
-    kinds::{Kind, uid},
+    kinds::{Kind, KindCache, group_version_kind, uid},
     watches::{ResponseState, Watches},
 };
 use soak_api::{names::RUN_FIELD_MANAGER, step::PatchType};
@@ -30,6 +32,8 @@ pub struct ObjectClient {
     pub client: Client,
     /// Watches of the cluster. They receive the responses, so that conditions never see an older state.
     pub watches: Watches,
+    /// Kinds of the cluster. Responses can show that a cached kind is outdated.
+    pub kinds: Arc<KindCache>,
 }
 
 impl ObjectClient {
@@ -39,8 +43,12 @@ impl ObjectClient {
 
     /// Reads the object. Returns `None` if it does not exist. A denial must be [confirmed](retry_until_confirmed).
     pub async fn get(&self) -> Result<Option<DynamicObject>, ApiFailure> {
-        let object =
-            retry_until_confirmed(Class::Forbidden, async || Ok(self.api().get_opt(&self.name).await?)).await?;
+        let result = retry_until_confirmed(Class::Forbidden, async || Ok(self.api().get_opt(&self.name).await?)).await;
+        // A missing object is not an error, so the server no longer serves this version of the kind.
+        if result.as_ref().is_err_and(ApiFailure::is_not_found) {
+            self.kinds.remove(&group_version_kind(&self.kind.resource.api_version, &self.kind.resource.kind));
+        }
+        let object = result?;
         if let Some(object) = &object {
             check_uid(object)?;
             self.assume(ResponseState::Object(object));
@@ -154,6 +162,9 @@ impl ObjectClient {
         }
         let object = retry_until_confirmed(Class::Forbidden, call).await?;
         let kind = &self.kind.resource.kind;
+        if kind == "CustomResourceDefinition" && self.kind.resource.group == "apiextensions.k8s.io" {
+            self.kinds.remove_defined_by(&object);
+        }
         // A subresource can answer with an object of another kind that has the same resourceVersion, such as a Scale.
         let is_whole = object.types.as_ref().is_some_and(|types| types.kind == *kind);
         match &object.metadata.resource_version {
@@ -271,7 +282,8 @@ mod tests {
         let watches = Watches::new(ImpersonatingClients::new(client.clone()), Arc::new(|_| {}), Arc::new(|_, _| {}));
         let resource = ApiResource::erase::<ConfigMap>(&());
         let kind = Kind { resource, namespaced: true, watchable: true, scalable: false };
-        let target = ObjectClient { kind, namespace: "n".into(), name: "a".into(), client, watches };
+        let target =
+            ObjectClient { kind, namespace: "n".into(), name: "a".into(), client, watches, kinds: Arc::default() };
         assert!(target.get().await.unwrap_err().message.contains("UID"));
         assert!(target.create(&json!({}), WriteMode::Normal).await.unwrap_err().message.contains("UID"));
     }

@@ -63,8 +63,8 @@ pub fn watch_backoff() -> impl Backoff + 'static {
 
 /// Watches objects and passes all events and failures to `sink`. Never returns.
 ///
-/// The backoff after failures grows to 30 s, or to 2 s while the API server is unreachable. The backoff of kube is not sufficient, because
-/// it starts again with each list, so that a forbidden watch would send a request per second.
+/// The backoff after failures grows to 30 s, or to 2 s while the API server is unreachable or lacks the kind. The backoff of kube is not
+/// sufficient, because it starts again with each list, so that a forbidden watch would send a request per second.
 pub(super) async fn watch_objects<K>(
     api: Api<K>,
     selection: WatchSelector,
@@ -132,7 +132,8 @@ impl FailureStreak {
     /// server has returned after an outage.
     fn next_backoff(&mut self, class: Class) -> Duration {
         self.count = if self.class.replace(class) == Some(class) { self.count.saturating_add(1) } else { 0 };
-        let longest = if class == Class::Transient { MAX_OUTAGE_BACKOFF } else { MAX_BACKOFF };
+        let longest =
+            if matches!(class, Class::Transient | Class::NotFound) { MAX_OUTAGE_BACKOFF } else { MAX_BACKOFF };
         longest.min(INITIAL_BACKOFF * 2_u32.pow(self.count.min(6))) + jitter() / 60
     }
 }

@@ -158,6 +158,7 @@ impl Watches {
             let page_size = self.inner.clients.impersonates().then_some(OPERATOR_CLUSTER_PAGE_SIZE);
             let restart = self.inner.restart.clone();
             let work = async move {
+                let list_requested = lock(&sink).list_requested.clone();
                 loop {
                     let selection = WatchSelector { page_size, lists_after_outage: true, ..WatchSelector::default() };
                     let followed = watch_objects(api.clone(), selection, |event| {
@@ -174,6 +175,7 @@ impl Watches {
                         biased;
                         () = wait_for_restart(&restart, &sink) => tracing::debug!(kind = types.kind, "outage ended; restarting watch"),
                         () = wait_until_behind(&sink) => tracing::debug!(kind = types.kind, "watch fell behind; restarting it"),
+                        () = list_requested.notified() => {}
                         () = followed => {}
                     }
                 }
@@ -277,7 +279,13 @@ impl Lease {
 
     /// Returns whether the watch has not caught up after its start or after a failure. The watch wakes the run when it has caught up.
     pub fn is_outdated(&self) -> bool {
-        lock(&self.state).is_outdated()
+        let state = lock(&self.state);
+        state.is_outdated() && !state.lacks_kind()
+    }
+
+    /// Returns whether the API server has responded that the kind does not exist.
+    pub fn lacks_kind(&self) -> bool {
+        lock(&self.state).lacks_kind()
     }
 
     /// Returns the memory that the leased object takes after [`lookup`](Self::lookup), in bytes.

@@ -72,6 +72,8 @@ pub(super) struct WatchState {
     list_leases: HashSet<u64>,
     /// Counter that changes with each event.
     pub(super) changes: watch::Sender<u64>,
+    /// Requests a new list without waiting for the backoff.
+    pub(super) list_requested: Arc<Notify>,
     last_lease_id: u64,
 }
 
@@ -83,6 +85,10 @@ impl WatchState {
     /// Adds a lease. Without a run, the lease includes all objects.
     pub(super) fn add_lease(&mut self, run: Option<RunRef>, name: &str) -> u64 {
         self.last_lease_id += 1;
+        // The previous step may have installed the kind again.
+        if self.lacks_kind() {
+            self.list_requested.notify_waiters();
+        }
         if let Some(run) = run {
             self.object_leases.entry(name.to_owned()).or_default().insert(self.last_lease_id, run);
         } else {
@@ -188,6 +194,10 @@ impl WatchState {
 
     pub(super) const fn is_listing(&self) -> bool {
         self.listing.is_some()
+    }
+
+    pub(super) fn lacks_kind(&self) -> bool {
+        self.failure.as_ref().is_some_and(ApiFailure::is_not_found)
     }
 
     pub(super) const fn is_outdated(&self) -> bool {
