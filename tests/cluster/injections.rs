@@ -1008,3 +1008,17 @@ async fn added_probe_that_other_client_replaced_remains() {
     assert_eq!(states(&wait_until(&namespace, "probe", InjectionPhase::Recovered).await), [EntryState::Superseded]);
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn recovery_waits_for_finalizer_of_deleted_target() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    let map = |finalizers: &[&str]| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "finalizers": finalizers}});
+    namespace.apply(map(&["example.com/slow"])).await;
+    let target = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "a"});
+    let recovery = json!({"objectRef": target, "successCondition": "true", "timeout": "6s"});
+    inject(&namespace, "slow", json!({"target": target, "delete": {}, "recovery": recovery})).await;
+    let status = wait_until(&namespace, "slow", InjectionPhase::Failed).await.status.unwrap();
+    assert!(status.message.contains("has not stopped yet"), "{}", status.message);
+    namespace.apply(map(&[])).await;
+}

@@ -469,7 +469,7 @@ impl InjectionReconciler<'_> {
         };
         let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);
         let mut recovery_watch: RecoveryWatch = self.cache.take_health();
-        let mut recovery = faults::check_recovery(&context, &mut recovery_watch).await;
+        let mut recovery = faults::check_recovery(&context, &self.status().journal, &mut recovery_watch).await;
         // Until the effect appears, a healthy system doesn't prove a recovery.
         if self.status().phase != InjectionPhase::Recovering {
             recovery_watch.forget_health();

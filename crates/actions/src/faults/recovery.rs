@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use chrono::{DateTime, Utc};
-use kube::api::ListParams;
+use kube::api::{DynamicObject, ListParams};
 use serde_json::Value;
 
 use super::{
@@ -12,12 +12,17 @@ use super::{
     require_permissions,
 };
 use crate::monitors::empty_response;
-use soak_api::{failureinjection::ObjectRef, names::reason, step::ResourceRef};
+use soak_api::{
+    failureinjection::{JournalEntry, ObjectRef, RevertAction},
+    names::reason,
+    step::ResourceRef,
+};
 use soak_net::{
     clock,
     cluster::{
         access::Permission,
         error::{ApiFailure, Class},
+        kinds::uid,
         object::ObjectClient,
         watches::{Lease, Lookup},
     },
@@ -40,6 +45,8 @@ pub struct RecoveryWatch {
     started_at: Option<DateTime<Utc>>,
     unhealthy_at: Option<DateTime<Utc>>,
     healthy_since: Option<(Instant, DateTime<Utc>)>,
+    /// Time at which no target was shutting down anymore.
+    stopped_at: Option<Instant>,
 }
 
 impl RecoveryWatch {
@@ -121,7 +128,11 @@ pub async fn check_effect(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> 
 }
 
 /// Returns whether the system has recovered.
-pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -> RecoveryState {
+pub async fn check_recovery(
+    ctx: &FaultContext<'_>,
+    journal: &[JournalEntry],
+    watch: &mut RecoveryWatch,
+) -> RecoveryState {
     let Some(recovery) = ctx.plan.and_then(|plan| plan.recovery.as_ref()) else { return RecoveryState::Unknown };
     let is_outdated = watch.lease.as_ref().is_some_and(Lease::is_outdated);
     // During and after an outage, the watch can have an old object. The operator notices an outage of another cluster only later.
@@ -163,11 +174,56 @@ pub async fn check_recovery(ctx: &FaultContext<'_>, watch: &mut RecoveryWatch) -
         return RecoveryState::Unhealthy { message };
     }
     let (since, at) = *watch.healthy_since.get_or_insert_with(|| (Instant::now(), clock::now()));
+    // A system that the fault has not affected yet can still fail when the target stops.
+    if watch.unhealthy_at.is_none() && watch.stopped_at.is_none() && ctx.plan.is_some_and(|it| it.effect.is_none()) {
+        if let Some(state) = check_shutdowns(ctx, journal).await {
+            return state;
+        }
+        watch.stopped_at = Some(Instant::now());
+    }
+    let since = watch.stopped_at.map_or(since, |stopped_at| stopped_at.max(since));
     if watch.unhealthy_at.is_some() || since.elapsed() >= MIN_HEALTHY_TIME.min(recovery.timeout.as_std() / 2) {
         RecoveryState::Healthy { at, unhealthy_at: watch.unhealthy_at }
     } else {
         RecoveryState::Unhealthy { message: "the system is healthy; checking whether it stays healthy".into() }
     }
+}
+
+/// Returns the state of the recovery if a target may still be shutting down.
+async fn check_shutdowns(ctx: &FaultContext<'_>, journal: &[JournalEntry]) -> Option<RecoveryState> {
+    for entry in journal.iter().filter(|entry| requests_shutdown(entry)) {
+        match async { ctx.resolve(&entry.target).await?.get().await }.await {
+            Ok(Some(object)) if is_shutting_down(entry, &object, clock::now()) => {
+                let message =
+                    format!("{} has not stopped yet, so the fault may still affect the system", entry.target.title());
+                return Some(RecoveryState::Unhealthy { message });
+            }
+            Err(failure) if failure.class == Class::Transient => {
+                return Some(RecoveryState::Unreadable { message: failure.message });
+            }
+            _ => {}
+        }
+    }
+    None
+}
+
+/// Returns whether the target can continue to work after the fault was injected. A deleted pod has already stopped by then.
+fn requests_shutdown(entry: &JournalEntry) -> bool {
+    match &entry.revert {
+        RevertAction::Nothing => entry.target.kind != "Pod",
+        RevertAction::Helper(task) => ["term", "int", "quit"].iter().any(|name| task.arguments == ["signal", name]),
+        _ => false,
+    }
+}
+
+/// Returns whether a deleted object still exists, or a container is still ready after a signal. A container that outlasts the grace
+/// period of its pod has ignored the signal.
+fn is_shutting_down(entry: &JournalEntry, object: &DynamicObject, now: DateTime<Utc>) -> bool {
+    let RevertAction::Helper(task) = &entry.revert else { return uid(object) == entry.target.uid };
+    let grace_seconds = object.data["spec"]["terminationGracePeriodSeconds"].as_i64().unwrap_or_default();
+    let lists = ["containerStatuses", "initContainerStatuses"].map(|field| object.data["status"][field].as_array());
+    entry.injected_at.is_some_and(|at| (now - at).num_seconds() < grace_seconds)
+        && lists.into_iter().flatten().flatten().any(|it| it["containerID"] == task.container_id && it["ready"] == true)
 }
 
 /// Returns `Some` if the system has the state, and `None` if that is not known yet.
@@ -225,4 +281,37 @@ async fn check_conditions(
 pub(super) fn is_unobserved(object: &Value) -> bool {
     let observed = object["status"]["observedGeneration"].as_i64();
     observed.is_some_and(|observed| Some(observed) < object["metadata"]["generation"].as_i64())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use soak_api::failureinjection::HelperTask;
+
+    #[test]
+    fn container_is_shutting_down_until_restart_or_end_of_grace_period() {
+        let now = clock::now();
+        let arguments = vec!["signal".into(), "term".into()];
+        let task = HelperTask {
+            pod: ObjectRef::default(),
+            node: String::new(),
+            container_id: "old".into(),
+            arguments,
+            one_shot: true,
+        };
+        let entry =
+            JournalEntry { revert: RevertAction::Helper(task), injected_at: Some(now), ..JournalEntry::default() };
+        assert!(requests_shutdown(&entry));
+        for (id, ready, seconds, expected) in
+            [("old", true, 29, true), ("old", true, 30, false), ("old", false, 1, false), ("new", true, 1, false)]
+        {
+            let pod = serde_json::from_value(json!({
+                "metadata": {}, "spec": {"terminationGracePeriodSeconds": 30},
+                "status": {"containerStatuses": [{"containerID": id, "ready": ready}]},
+            }));
+            assert_eq!(is_shutting_down(&entry, &pod.unwrap(), now + Duration::from_secs(seconds)), expected);
+        }
+    }
 }
