@@ -143,8 +143,11 @@ pub(super) fn advance(
     for index in find_late_retries(plan, &phase.steps) {
         step::cancel_retry(&section.step_input(plan, &plan.steps[index], None), &mut phase.steps[index], context);
     }
+    // A fault that starts after the last step tests nothing. After an outage, the steps may have finished unnoticed.
+    let may_inject = !is_searching_steps(plan, phase, &section.key, context)
+        && plan.groups.iter().any(|group| !group.independent && !is_complete(group, plan, &phase.steps));
     let mut complete = true;
-    for group in &plan.groups {
+    for group in plan.groups.iter().filter(|group| may_inject || !group.independent) {
         let mut has_result = false;
         for index in group.steps.clone() {
             let (step_plan, status) = (&plan.steps[index], &mut phase.steps[index]);
@@ -185,13 +188,24 @@ pub(super) fn advance(
             break;
         }
     }
-    if !complete
-        || is_searching_steps(plan, phase, &section.key, context)
-        || awaits_observation(plan, phase, &section.key, context)
+    if complete {
+        stop_background_steps(plan, phase, section, context);
+    }
+}
+
+/// Stops the remaining steps of a phase whose other steps have finished, and then finishes the phase.
+fn stop_background_steps(
+    plan: &PhasePlan,
+    phase: &mut PhaseStatus,
+    section: &SectionContext<'_>,
+    context: &mut Context<'_>,
+) {
+    if is_searching_steps(plan, phase, &section.key, context) || awaits_observation(plan, phase, &section.key, context)
     {
+        let finished_at = phase.steps.iter().filter_map(|step| step.finished_at).max();
+        phase.had_outage |= finished_at.is_some_and(|at| outages::is_evaluation_late(at, None, context));
         return;
     }
-    // Only background steps can still be running.
     for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps) {
         let input = section.step_input(plan, step_plan, None);
         step::stop(&input, status, context);

@@ -15,6 +15,7 @@ use soak_plan::{
     Effect, StepKey, StepObservation, StepResult,
     expr::Scope,
     names::attempt_name,
+    observations::CATCH_UP_TIME,
     plan::{AssertionPlan, StepPlan},
 };
 
@@ -356,7 +357,12 @@ fn finish_unstarted(input: &StepInput<'_>, step: &mut StepStatus, context: &Cont
         attempt.reason == reason::ATTEMPT_LOST && Some(attempt.started_at) > context.observations.since
     });
     let failing_since = lost.next().filter(|_| step.lost_attempts > 1 && lost.next().is_some()).map(|it| it.started_at);
-    let is_blocked = step.blocked_at.or(failing_since).is_some_and(|since| since + USUAL_INJECT_TIME <= context.now);
+    let awaits_monitor_since = step.due_at.filter(|at| context.resumed_at() < Some(*at - CATCH_UP_TIME));
+    let is_blocked = step
+        .blocked_at
+        .or(failing_since)
+        .or(awaits_monitor_since)
+        .is_some_and(|since| since + USUAL_INJECT_TIME <= context.now);
     if is_blocked && input.cause.is_none() && matches!(input.plan.action, Action::Inject(_)) {
         let message = format!("the fault was not injected before the phase ended{}", describe_last_status(step));
         fail(step, reason::INJECTION_FAILED, &message, context.now);

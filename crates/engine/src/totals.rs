@@ -1,6 +1,6 @@
 //! Adds a finished section to the totals of the run: counters, metrics and recent cycles.
 
-use super::{Context, checks, clusters, hold, monitor, verdict};
+use super::{Context, checks, clusters, faults, hold, monitor, verdict};
 use soak_analysis::Sketch;
 use soak_api::{
     names::{event, reason},
@@ -114,7 +114,11 @@ fn record_metrics(section: &SectionStatus, status: &mut SoakRunStatus) {
             record_metric(status, &format!("phases.{}", phase.name), seconds);
         }
     }
-    let steps = section.phases.iter().flat_map(|phase| &phase.steps).filter(|step| step.state.has_run());
+    let steps = section
+        .phases
+        .iter()
+        .flat_map(|phase| &phase.steps)
+        .filter(|step| step.state.has_run() && !faults::had_no_effect(step));
     for step in steps.filter(|step| had_effect || step.outputs.contains_key("injectedAt")) {
         for (name, value) in
             step.outputs.iter().filter_map(|(name, value)| OutputValue::as_number(value).map(|value| (name, value)))

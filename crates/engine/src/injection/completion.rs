@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{InjectionMachine, ObjectEventType, REVERT_FAILURE_TIME, lasts};
+use super::{InjectionMachine, ObjectEventType, REVERT_FAILURE_TIME, is_immediate, lasts};
 use crate::set_condition;
 use soak_api::{
     ConditionStatus, FailureInjectionStatus, condition,
@@ -224,7 +224,6 @@ impl InjectionMachine<'_> {
     /// interruption, so the next interruption would otherwise hide the delay.
     pub(super) fn record_outage(&mut self) {
         // Other reverts can be slow even if no request fails, because they wait for deletions.
-        let is_immediate = |revert| matches!(revert, &RevertAction::Fields { .. } | &RevertAction::Toxic(_));
         self.status.had_outage |= self.has_missed_start_or_end() || self.late_reverts().any(is_immediate);
     }
 

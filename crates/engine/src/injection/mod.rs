@@ -411,7 +411,10 @@ impl InjectionMachine<'_> {
             entry.state == EntryState::Planned && !entry.message.is_empty() && !deletes
         };
         let is_late = self.status.journaled_at.is_some_and(|at| at + USUAL_INJECT_TIME <= self.now);
-        self.status.journal.iter().find(is_stuck).filter(|_| is_late)
+        // These faults become active on all targets at once, unless a request fails.
+        let is_partial =
+            self.status.journal.iter().any(|entry| entry.injected_at.is_some() && is_immediate(&entry.revert));
+        self.status.journal.iter().find(is_stuck).filter(|_| is_late || is_partial)
     }
 
     /// Fails an aborted injection if its deletions or evictions were blocked, for example by a disruption budget. A drain that has
@@ -739,6 +742,11 @@ fn is_blocking(reason: &str) -> bool {
 
 fn describe_missed_target(entry: &JournalEntry) -> String {
     format!("The fault was not injected before the abort: {}", completion::describe_entry(entry))
+}
+
+/// Returns whether a single request injects or reverts a fault.
+const fn is_immediate(revert: &RevertAction) -> bool {
+    matches!(revert, RevertAction::Fields { .. } | RevertAction::Toxic(_))
 }
 
 /// Returns whether a fault lasts until it is reverted. A killed pod or a single signal has nothing to revert.

@@ -195,3 +195,46 @@ fn injection_that_was_never_created_does_not_succeed() {
         assert_eq!(phase.failure.is_some(), state == StepState::Failed, "{phase:#?}");
     }
 }
+
+#[test]
+fn injection_does_not_start_after_last_step() {
+    let mut world = World::new(json!({
+        "phases": [{"name": "work", "steps": [{"name": "rest", "sleep": {"duration": "9s"}}]}],
+        "injections": [{"name": "fault", "phase": "work", "initialDelay": "5s", "template": {}}],
+    }));
+    world.settle();
+    world.now += TimeDelta::seconds(20);
+    let section = world.next_decision().status.current_section.unwrap();
+    assert_eq!(section.phases[0].steps[1].attempt, 0, "{section:#?}");
+    assert_eq!(world.run_for(HOUR).phase, RunPhase::Inconclusive);
+}
+
+#[test]
+fn run_does_not_end_early_before_its_fault_is_due() {
+    let mut world = World::new(json!({
+        "cycles": 4, "criteria": {"minSuccessRate": "0.5", "earlyStop": "WhenSettled"},
+        "phases": [{"name": "work", "steps": [{"name": "rest", "sleep": {"duration": "9s"}}]}],
+        "injections": [{"name": "fault", "phase": "work", "cycleInterval": 4, "template": {}}],
+    }));
+    assert_eq!(world.run_for(HOUR).cycles.completed, 4);
+}
+
+#[test]
+fn success_rate_does_not_hide_fault_without_effect() {
+    let mut world = World::new(json!({
+        "cycles": 2, "criteria": {"minSuccessRate": "0.5"},
+        "phases": [{"name": "work", "steps": [{"name": "rest", "sleep": {"duration": "9s"}}]}],
+        "injections": [{"name": "fault", "phase": "work", "cycleInterval": 2, "template": {}}],
+    }));
+    world.settle();
+    world.now += TimeDelta::seconds(9);
+    while world.started_steps.is_empty() {
+        let decision = world.next_decision();
+        world.perform_decision(decision, usize::MAX);
+    }
+    let outputs =
+        serde_json::from_value(json!({"injectedAt": world.now, "activeSeconds": 3, "hadEffect": false})).unwrap();
+    world.finish_step(world.started_steps[0].0.clone(), StepResult { outputs, ..StepResult::succeeded() });
+    let status = world.run_for(HOUR);
+    assert_eq!((status.phase, status.cycles.succeeded), (RunPhase::Inconclusive, 1), "{}", status.message);
+}

@@ -755,3 +755,14 @@ fn aborted_injection_fails_if_its_fault_was_overdue() {
         assert_eq!(world.decide(&entry(unchanged)).status.phase == InjectionPhase::Failed, fails);
     }
 }
+
+#[test]
+fn aborted_injection_fails_if_request_for_one_target_has_failed() {
+    let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+    let status = world.injection.status.as_mut().unwrap();
+    (status.phase, status.injected_at) = (InjectionPhase::Injecting, None);
+    let revert = status.journal[0].revert.clone();
+    status.journal.push(JournalEntry { revert, message: "internal error".into(), ..JournalEntry::default() });
+    world.apply(Event::Abort);
+    assert!(world.decide(&InjectionObservations::default()).status.failure_message.contains("internal error"));
+}
