@@ -57,14 +57,15 @@ pub(super) fn record(
     }
 }
 
-/// Returns whether a wait for monitors counts as an outage. If a monitor has failed on a reachable cluster, the system can be the cause.
+/// Returns whether a wait for monitors or watches counts as an outage. If a monitor has failed on a reachable cluster, the
+/// system can be the cause.
 pub(super) fn is_evaluation_late(
     due_at: DateTime<Utc>,
     failure: Option<(&str, String)>,
     context: &mut Context<'_>,
 ) -> bool {
-    failure.is_none_or(|(reason, _)| reason == reason::CLUSTER_UNREACHABLE)
-        && context.has_reached(due_at + USUAL_START_TIME)
+    let is_outage = failure.is_none_or(|(reason, _)| reason == reason::CLUSTER_UNREACHABLE);
+    context.outdated_until().is_some() || is_outage && context.has_reached(due_at + USUAL_START_TIME)
 }
 
 /// Returns whether to postpone an expired timeout. The delayed steps may still start, which extends the `deadline`.
@@ -129,7 +130,11 @@ impl UnfinishedStep<'_> {
             StepObservation::Absent | StepObservation::ResultUnknown => is_active,
             // An injection reports its outages itself, because its fault can make the cluster unreachable.
             _ if self.plan.action.runs_on_operator_cluster() => false,
-            _ => is_active && self.is_awaited() && step::describe_lost_cluster(self.status, context).is_some(),
+            _ => {
+                (is_active || self.status.state == StepState::Stopping)
+                    && self.is_awaited()
+                    && step::describe_lost_cluster(self.status, context).is_some()
+            }
         }
     }
 }

@@ -158,6 +158,9 @@ fn advance_phases(
     }
     // The tracked objects of a phase are deleted even if the phase has failed, unless they stay for inspection.
     if !objects::delete_tracked(&[DeleteAfter::Phase], status, context) {
+        let mut deleting = status.tracked_objects.iter().filter(|object| object.deletion_requested_at.is_some());
+        current.had_outage |=
+            deleting.any(|object| context.observations.unreachable_cluster(&object.cluster).is_some());
         return;
     }
     if outcome == Outcome::Succeeded {

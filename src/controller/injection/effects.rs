@@ -506,6 +506,7 @@ impl InjectionReconciler<'_> {
     }
 
     async fn change_finalizer(&mut self, present: bool) -> Result<(), ReconcileError> {
+        self.cache.failures.start_write(Instant::now());
         match write::set_finalizer(&self.ctx.controller.client, &self.injection, present).await {
             Ok(metadata) => {
                 self.injection.metadata = metadata;
