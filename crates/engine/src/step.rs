@@ -563,8 +563,12 @@ fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResu
     if stopping && input.cause.is_some() && failure.as_ref().is_some_and(|it| it.reason != reason::LEFT_BEHIND) {
         return finish_stopped(input, step, context);
     }
-    let failure =
-        failure.filter(|failure| !(stopping && is_caused_by_stop(&input.plan.action, failure, step))).or(unusable);
+    // A container that another process has killed has the same exit code as a stopped one.
+    let has_crashed = exit_code.is_some_and(|code| code != 0)
+        && running_at.zip(finished_at).is_some_and(|(from, to)| precedes_stop(step, from, to));
+    let failure = failure
+        .filter(|failure| !(stopping && !has_crashed && is_caused_by_stop(&input.plan.action, failure, step)))
+        .or(unusable);
     // Both times come from the clock of the node.
     let duration = running_at.zip(finished_at).filter(|_| !stopping).map(|(from, to)| to - from);
     let failure = failure.or_else(|| duration.and_then(|duration| check_overrun(input.plan, duration)));

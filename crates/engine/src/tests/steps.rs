@@ -781,3 +781,16 @@ fn delay_extends_only_timeout_that_has_not_expired() {
         }
     }
 }
+
+#[test]
+fn background_pod_that_was_killed_before_its_stop_fails() {
+    let spec = spec_with_steps(json!([background("load"), {"name": "test", "sleep": {"duration": "20s"}}]));
+    let mut world = World::new(spec).behavior("load", &[Behavior::IgnoresStop]);
+    let (running_at, finished_at) = (Some(world.now), Some(world.now + TimeDelta::seconds(10)));
+    world.advance_seconds(30);
+    let killed =
+        StepResult { exit_code: Some(137), running_at, finished_at, ..StepResult::failed(reason::NON_ZERO_EXIT, "") };
+    world.finish_step(world.live_step(), killed);
+    world.advance_seconds(1);
+    world.check_failure("NonZeroExit: work: step load");
+}
