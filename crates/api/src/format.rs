@@ -105,10 +105,20 @@ pub fn interval(low: Option<f64>, high: Option<f64>, unit: &str) -> String {
 /// Returns the unit in which the name of an output or a monitor ends, such as `s` for `activeSeconds` and `lag-seconds`.
 pub fn unit_of(name: &str) -> &'static str {
     let last_word = name.rfind(|c: char| !c.is_ascii_lowercase()).map_or(name, |start| &name[start..]);
-    match last_word.trim_start_matches(['-', '_']) {
+    match last_word.trim_start_matches(['-', '_', '.']) {
         "Seconds" | "seconds" => "s",
         "Milliseconds" | "milliseconds" => "ms",
         "Bytes" | "bytes" => "B",
         _ => "",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn output_with_name_of_unit_has_that_unit() {
+        assert_eq!(unit_of("steps.load.outputs.milliseconds"), "ms");
     }
 }
