@@ -37,6 +37,10 @@ spec:
         {{- end }}
       annotations:
         kubectl.kubernetes.io/default-container: operator
+        {{- if not .Values.serviceAccount.create }}
+        # Replaces the pod when Helm deletes its service account, because its token becomes invalid.
+        soak.dev/service-account: external
+        {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

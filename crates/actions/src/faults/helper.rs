@@ -364,7 +364,7 @@ async fn try_revert(
             return Ok(EntryObservation::TargetDeleted { message });
         }
         let message = format!(
-            "reverting this fault requires node helpers in namespace {}; restore the chart values under nodeHelper",
+            "reverting this fault requires node helpers in namespace {}; restore the chart values under nodeHelper, for example with helm rollback",
             task.pod.namespace
         );
         return Ok(EntryObservation::Retrying { message });
