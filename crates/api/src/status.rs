@@ -389,6 +389,9 @@ pub struct SoakRunStatus {
     /// Names of the injections whose faults remain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreverted_injections: Vec<String>,
+    /// Number of cycles that have tested each fault, by `PHASE/STEP`. A fault appears after its step has started for the first time.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub tested_faults: BTreeMap<String, u32>,
     /// Whether the cleanup has finished, or the run has none.
     #[serde(default)]
     pub cleanup_completed: bool,
@@ -469,6 +472,7 @@ impl Default for SoakRunStatus {
             termination: None,
             cleanup_failure: None,
             unreverted_injections: Vec::new(),
+            tested_faults: BTreeMap::new(),
             cleanup_completed: false,
             tracked_objects: Vec::new(),
             recent_cycles: Vec::new(),

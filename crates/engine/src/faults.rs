@@ -1,15 +1,18 @@
-//! Influence of injected faults on the outcome of their section.
+//! Influence of injected faults on the outcome of their section and on the verdict.
 
 use chrono::{DateTime, Utc};
 
 use soak_api::{
     names::reason,
-    status::{Failure, Outcome, OutputValue, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
+    status::{
+        Failure, Outcome, OutputValue, PhaseStatus, SectionKind, SectionStatus, SoakRunStatus, StepState, StepStatus,
+    },
     step::Action,
 };
 use soak_plan::{
     Plan,
     classify::{is_infrastructure, is_interruption},
+    plan::{PhasePlan, StepPlan},
 };
 
 /// Returns the injections and `inject` steps of some phases of a section.
@@ -82,4 +85,52 @@ fn find_overlapping<'a>(
             && step.finished_at.is_none_or(|at| at > from)
     };
     injections.find(overlaps).map(|step| step.name.clone())
+}
+
+/// Counts the faults that a finished cycle has tested. An inconclusive cycle tests none, because the success rate ignores it.
+pub(super) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut SoakRunStatus) {
+    let has_result = cycle.outcome != Some(Outcome::Inconclusive);
+    for phase in &cycle.phases {
+        for step in injections(plan, cycle.section, std::slice::from_ref(phase)).filter(|step| step.attempt > 0) {
+            let is_tested = has_result && step.outputs.contains_key("injectedAt") && !had_no_effect(step);
+            let count = status.tested_faults.entry(format!("{}/{}", phase.name, step.name)).or_default();
+            *count = count.saturating_add(is_tested.into());
+        }
+    }
+}
+
+/// Fault that no cycle has tested.
+pub(super) struct UntestedFault {
+    pub name: String,
+    /// Whether the run can't succeed without the fault.
+    pub is_required: bool,
+}
+
+/// Returns the faults that no cycle has tested. The required ones come first.
+pub(super) fn find_untested(plan: &Plan, status: &SoakRunStatus) -> Vec<UntestedFault> {
+    let mut untested = Vec::new();
+    for (phase, step) in plan.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step))) {
+        let Action::Inject(inject) = &step.action else { continue };
+        // The fields of the template can be expressions.
+        let is_optional = step.continue_on_failure
+            || inject.template.get("onNoTarget").is_some_and(|it| it != "Fail" && it != "Wait")
+            || inject.template.get("dryRun").is_some_and(|it| it != false);
+        let name = format!("{}/{}", phase.name, step.path);
+        let is_expected = match status.tested_faults.get(&name) {
+            Some(1..) => continue,
+            Some(0) => true,
+            None => is_unconditional(plan, phase, step),
+        };
+        untested.push(UntestedFault { name, is_required: is_expected && !is_optional });
+    }
+    untested.sort_by_key(|fault| !fault.is_required);
+    untested
+}
+
+/// Returns whether a step is an entry in `injections` that must start in at least one cycle.
+fn is_unconditional(plan: &Plan, phase: &PhasePlan, step: &StepPlan) -> bool {
+    let Some(timing) = step.timing.as_ref().filter(|_| phase.when.is_none() && step.when.is_empty()) else {
+        return false;
+    };
+    timing.probability >= 1.0 && plan.cycles.is_none_or(|cycles| timing.cycle_interval <= cycles)
 }

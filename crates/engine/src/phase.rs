@@ -143,11 +143,15 @@ pub(super) fn advance(
     for index in find_late_retries(plan, &phase.steps) {
         step::cancel_retry(&section.step_input(plan, &plan.steps[index], None), &mut phase.steps[index], context);
     }
-    // A fault that starts after the last step tests nothing. After an outage, the steps may have finished unnoticed.
-    let may_inject = !is_searching_steps(plan, phase, &section.key, context)
-        && plan.groups.iter().any(|group| !group.independent && !is_complete(group, plan, &phase.steps));
+    let (injections, sequence): (Vec<_>, Vec<_>) = plan.groups.iter().partition(|group| group.independent);
+    let is_searching = is_searching_steps(plan, phase, &section.key, context);
     let mut complete = true;
-    for group in plan.groups.iter().filter(|group| may_inject || !group.independent) {
+    for group in sequence.into_iter().chain(injections) {
+        // A fault that starts after the last step tests nothing. After an outage, the steps may have finished unnoticed.
+        let may_start = if group.independent { !complete && !is_searching } else { complete };
+        if !may_start {
+            continue;
+        }
         let mut has_result = false;
         for index in group.steps.clone() {
             let (step_plan, status) = (&plan.steps[index], &mut phase.steps[index]);
@@ -183,10 +187,7 @@ pub(super) fn advance(
             // The next group can read the results of these steps as well.
             return;
         }
-        if !group.independent && !is_complete(group, plan, &phase.steps) {
-            complete = false;
-            break;
-        }
+        complete &= is_complete(group, plan, &phase.steps);
     }
     if complete {
         stop_background_steps(plan, phase, section, context);

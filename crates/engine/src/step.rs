@@ -357,7 +357,8 @@ fn finish_unstarted(input: &StepInput<'_>, step: &mut StepStatus, context: &Cont
         attempt.reason == reason::ATTEMPT_LOST && Some(attempt.started_at) > context.observations.since
     });
     let failing_since = lost.next().filter(|_| step.lost_attempts > 1 && lost.next().is_some()).map(|it| it.started_at);
-    let awaits_monitor_since = step.due_at.filter(|at| context.resumed_at() < Some(*at - CATCH_UP_TIME));
+    let awaits_monitor_since =
+        step.due_at.map(|at| context.resumed_at().map_or(at, |resumed| at.max(resumed + CATCH_UP_TIME)));
     let is_blocked = step
         .blocked_at
         .or(failing_since)

@@ -89,6 +89,7 @@ fn add_cycle(
     // The intervals take too long to compute them in each decision.
     status.success_rate = verdict::format_success_rate(plan, status);
     record_metrics(section, status);
+    faults::count_tested(plan, section, status);
     checks::add_cycle(plan, section, status, context);
     clusters::swap_roles(plan, outcome, status, context);
     apply_retention(plan, section.cycle, outcome, status, context);
@@ -114,11 +115,7 @@ fn record_metrics(section: &SectionStatus, status: &mut SoakRunStatus) {
             record_metric(status, &format!("phases.{}", phase.name), seconds);
         }
     }
-    let steps = section
-        .phases
-        .iter()
-        .flat_map(|phase| &phase.steps)
-        .filter(|step| step.state.has_run() && !faults::had_no_effect(step));
+    let steps = section.phases.iter().flat_map(|phase| &phase.steps).filter(|step| step.state.has_run());
     for step in steps.filter(|step| had_effect || step.outputs.contains_key("injectedAt")) {
         for (name, value) in
             step.outputs.iter().filter_map(|(name, value)| OutputValue::as_number(value).map(|value| (name, value)))

@@ -1,14 +1,13 @@
 //! Verdict of a run and the statistics that support it.
 
-use super::{checks, monitor};
+use super::{checks, faults, monitor};
 use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
     criteria::EarlyStop,
     names::reason,
-    status::{CheckResult, MAX_METRICS, Outcome, RunPhase, SoakRunStatus},
-    step::Action,
+    status::{CheckResult, Outcome, RunPhase, SoakRunStatus},
 };
-use soak_plan::{Plan, plan::StepPlan};
+use soak_plan::Plan;
 
 /// Confidence of the interval in the status if `spec.criteria.confidence` is unset.
 pub(super) const DEFAULT_CONFIDENCE: f64 = 0.95;
@@ -75,14 +74,16 @@ pub(super) fn evaluate(plan: &Plan, status: &SoakRunStatus) -> (&'static str, St
         Some(gap) => (reason, format!("{message}; {}", gap.message)),
         None => (reason, message),
     };
-    let (reason, message) = match find_untested_fault(plan, status, status.cycles.completed) {
-        Some(name) if reason == reason::CRITERIA_MET => {
-            (reason::INCONCLUSIVE, format!("no cycle has tested the fault {name}; {message}"))
+    let untested = faults::find_untested(plan, status);
+    let names = untested.iter().take(5).map(|fault| fault.name.as_str()).collect::<Vec<_>>().join(", ");
+    let (reason, message) = match untested.first() {
+        Some(fault) if fault.is_required && reason == reason::CRITERIA_MET => {
+            (reason::INCONCLUSIVE, format!("no cycle has tested these faults: {names}; {message}"))
         }
-        _ => (reason, message),
+        Some(_) => (reason, format!("{message}; no cycle has tested these faults: {names}")),
+        None => (reason, message),
     };
-    let (reason, message) = apply_checks(reason, message, status);
-    (reason, message + &describe_missing_faults(plan, status))
+    apply_checks(reason, message, status)
 }
 
 /// Combines the verdict on the cycles with the results of the checks. The worse one counts, and comes first in the message.
@@ -108,49 +109,6 @@ fn apply_checks(reason: &'static str, message: String, status: &SoakRunStatus) -
         _ => return (reason, format!("{message}; {counts}")),
     };
     (reason, format!("{cause}; {counts}; {message}"))
-}
-
-/// Returns whether a step has injected its fault in at least one cycle. A fault without its expected effect doesn't count.
-fn was_injected(step: &StepPlan, status: &SoakRunStatus) -> bool {
-    // Each reverted fault has this metric, unless there are too many metrics.
-    let name = format!("steps.{}.outputs.activeSeconds", step.path);
-    status.metrics.len() >= MAX_METRICS || status.metrics.iter().any(|metric| metric.name == name)
-}
-
-/// Returns the name of an entry in `injections` that is due in the first `cycles` cycles, but has never tested the system. Ignores
-/// entries that the spec makes optional.
-fn find_untested_fault<'a>(plan: &'a Plan, status: &SoakRunStatus, cycles: u32) -> Option<&'a str> {
-    let is_required = |step: &&StepPlan| {
-        let (Action::Inject(inject), Some(timing)) = (&step.action, &step.timing) else {
-            return false;
-        };
-        // These fields can be expressions.
-        let is_optional = inject.template.get("onNoTarget").is_some_and(|it| it != "Fail" && it != "Wait")
-            || inject.template.get("dryRun").is_some_and(|it| it != false);
-        !is_optional && step.when.is_empty() && timing.probability >= 1.0 && timing.cycle_interval <= cycles
-    };
-    let steps = plan.phases.iter().filter(|phase| phase.when.is_none()).flat_map(|phase| &phase.steps);
-    steps.filter(is_required).find(|step| !was_injected(step, status)).map(|step| step.path.as_str())
-}
-
-/// Returns the end of a message about faults that were never injected, because a successful run has not tested them.
-fn describe_missing_faults(plan: &Plan, status: &SoakRunStatus) -> String {
-    let steps = plan.phases.iter().flat_map(|phase| &phase.steps);
-    let missing = steps.filter(|step| matches!(step.action, Action::Inject(_)) && !was_injected(step, status));
-    // The metrics have only the outputs of the last attempt.
-    let name = |step: &StepPlan| {
-        let expects_effect = matches!(&step.action, Action::Inject(it) if it.template.get("effect").is_some());
-        let attempt = if step.retry.is_some() { " (last attempt)" } else { "" };
-        format!("{}{attempt}{}", step.path, if expects_effect { " (or it had no effect)" } else { "" })
-    };
-    let names: Vec<String> = missing.map(name).take(5).collect();
-    // A step that fails can end before its fault is reverted.
-    let problem = if status.cycles.failed == 0 && status.unreverted_injections.is_empty() {
-        "never injected"
-    } else {
-        "not injected, or not reverted before their step ended"
-    };
-    if names.is_empty() { String::new() } else { format!("; faults that were {problem}: {}", names.join(", ")) }
 }
 
 fn evaluate_criteria(plan: &Plan, status: &SoakRunStatus) -> (&'static str, String) {
@@ -214,7 +172,7 @@ fn is_settled_by_cycles(plan: &Plan, status: &SoakRunStatus) -> bool {
     // Each further cycle can fail a check, meet a coverage condition, inject a missing fault, or reduce the share of the run during
     // which a monitor was failing.
     let is_open = !plan.criteria.checks.is_empty()
-        || find_untested_fault(plan, status, plan.cycles.unwrap_or(u32::MAX)).is_some()
+        || faults::find_untested(plan, status).iter().any(|fault| fault.is_required)
         || monitor::longest_gap(plan, status).is_some_and(|gap| gap.is_long)
         || status.check_results().iter().any(|it| it.status.outcome != Outcome::Succeeded);
     match plan.criteria.early_stop {

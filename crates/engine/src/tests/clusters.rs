@@ -342,7 +342,7 @@ fn injection_object_stays_on_operator_cluster() {
         .unwrap()
         .push(json!({"name": "fault", "inject": {"cluster": "secondary", "template": {}}}));
     let mut world = World::new(spec);
-    assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded);
+    assert_eq!(world.run_for(HOUR).cycles.succeeded, 2);
     assert_eq!(clusters_of(&world, "fault"), ["hub-b", "hub-a"]);
     let objects: Vec<&String> = world.deleted_objects.iter().filter(|name| name.contains("FailureInjection")).collect();
     assert!(objects.iter().all(|name| !name.contains(" on ")), "{objects:?}");

@@ -58,7 +58,7 @@ fn phase_and_injection_run_only_in_cycles_that_match_their_condition() {
     let mut world = World::new(json!({"cycles": 3, "phases": [work, always], "injections": [injection]}));
     assert_eq!(world.run_for(HOUR).cycles.succeeded, 3);
     let started: Vec<_> = world.started_steps.iter().map(|(key, _)| (key.cycle, key.step.as_str())).collect();
-    assert_eq!(started, [(1, "each"), (2, "even"), (2, "each"), (3, "fault"), (3, "each")]);
+    assert_eq!(started, [(1, "each"), (2, "even"), (2, "each"), (3, "each"), (3, "fault")]);
 }
 
 #[test]

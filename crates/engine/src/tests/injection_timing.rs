@@ -43,12 +43,12 @@ fn start_injection() -> World {
 
 #[test]
 fn final_message_names_faults_that_were_never_injected() {
-    for (active_seconds, expected) in [
-        (None, "no cycle has tested the fault fault; 1 of 1 cycles succeeded; faults that were never injected: fault"),
-        (Some(3.0), "1 of 1 cycles succeeded"),
+    for (is_injected, expected) in [
+        (false, "no cycle has tested these faults: work/fault; 1 of 1 cycles succeeded"),
+        (true, "1 of 1 cycles succeeded"),
     ] {
         let mut world = start_injection();
-        let outputs = active_seconds.map(|seconds| ("activeSeconds".to_owned(), OutputValue::Number(seconds)));
+        let outputs = is_injected.then(|| ("injectedAt".to_owned(), OutputValue::Text(world.now.to_rfc3339())));
         let result = StepResult { outputs: outputs.into_iter().collect(), ..StepResult::succeeded() };
         world.finish_step(world.started_steps[0].0.clone(), result);
         assert_eq!(world.run_for(HOUR).message, expected);
@@ -82,11 +82,7 @@ fn fault_that_is_not_reverted_counts_as_injected() {
     world.step_observations.insert(world.started_steps[0].0.clone(), reverting);
     world.settle();
     assert_eq!(world.step("fault").outputs["injectedAt"], OutputValue::Text(injected_at.to_rfc3339()));
-    let message = world.run_for(HOUR).message;
-    assert!(
-        message.ends_with("faults that were not injected, or not reverted before their step ended: fault"),
-        "{message}"
-    );
+    assert_eq!(world.run_for(HOUR).tested_faults["work/fault"], 1);
 }
 
 #[test]
@@ -199,13 +195,13 @@ fn injection_that_was_never_created_does_not_succeed() {
 #[test]
 fn injection_does_not_start_after_last_step() {
     let mut world = World::new(json!({
-        "phases": [{"name": "work", "steps": [{"name": "rest", "sleep": {"duration": "9s"}}]}],
+        "phases": [{"name": "work", "steps": [{"name": "rest", "sleep": {"duration": "9s"}}, {"name": "end", "sleep": {"duration": "0s"}}]}],
         "injections": [{"name": "fault", "phase": "work", "initialDelay": "5s", "template": {}}],
     }));
     world.settle();
     world.now += TimeDelta::seconds(20);
     let section = world.next_decision().status.current_section.unwrap();
-    assert_eq!(section.phases[0].steps[1].attempt, 0, "{section:#?}");
+    assert_eq!(section.phases[0].steps[2].attempt, 0, "{section:#?}");
     assert_eq!(world.run_for(HOUR).phase, RunPhase::Inconclusive);
 }
 
@@ -237,4 +233,11 @@ fn success_rate_does_not_hide_fault_without_effect() {
     world.finish_step(world.started_steps[0].0.clone(), StepResult { outputs, ..StepResult::succeeded() });
     let status = world.run_for(HOUR);
     assert_eq!((status.phase, status.cycles.succeeded), (RunPhase::Inconclusive, 1), "{}", status.message);
+}
+
+#[test]
+fn step_that_started_without_injecting_its_fault_makes_run_inconclusive() {
+    let steps = json!([{"name": "fault", "when": "true", "inject": {"template": {}}}]);
+    let status = World::new(spec_with_steps(steps)).run_for(HOUR);
+    assert_eq!((status.phase, status.tested_faults["work/fault"]), (RunPhase::Inconclusive, 0));
 }

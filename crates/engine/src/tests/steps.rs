@@ -760,7 +760,7 @@ fn delay_extends_only_timeout_that_has_not_expired() {
         (json!({"name": "s", "wait": wait}), failed_list),
         (json!({"name": "s", "inject": {"template": {}}}), failed_patch),
     ] {
-        for (other, expected) in [("1s", RunPhase::Succeeded), ("25s", RunPhase::Failed)] {
+        for (other, expected) in [("1s", Outcome::Succeeded), ("25s", Outcome::Failed)] {
             let sleep = |duration| json!({"name": "rest", "sleep": {"duration": duration}});
             let steps = json!([{"name": "both", "parallel": [step, sleep(other)]}, sleep("1s")]);
             let mut world = World::new(json!({"phases": [{"name": "p", "timeout": "20s", "steps": steps}]}));
@@ -777,7 +777,7 @@ fn delay_extends_only_timeout_that_has_not_expired() {
             world.outdated_steps.clear();
             world.finish_step(key, StepResult::succeeded());
             let status = world.run_for(HOUR);
-            assert_eq!(status.phase, expected, "{steps}: {}", status.message);
+            assert_eq!(status.recent_cycles[0].outcome, expected, "{steps}: {}", status.message);
         }
     }
 }
