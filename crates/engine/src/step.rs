@@ -34,6 +34,8 @@ const LIST_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 /// Time by which the end of a container and a time of the operator must differ to have a certain order. The kubelet reports whole seconds,
 /// and its clock can differ by two seconds.
 const NODE_CLOCK_TOLERANCE: TimeDelta = TimeDelta::seconds(3);
+/// Time within which a pod usually starts. If the clock of a node is behind by less than this, the start time of a pod doesn't reveal it.
+const POD_START_TIME: TimeDelta = TimeDelta::seconds(5);
 
 /// Minimum and maximum delay before a step whose object was rejected starts again.
 pub(super) const REJECTION_DELAY: (TimeDelta, TimeDelta) = (TimeDelta::seconds(1), TimeDelta::minutes(1));
@@ -564,12 +566,13 @@ fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResu
     if stopping && input.cause.is_some() && failure.as_ref().is_some_and(|it| it.reason != reason::LEFT_BEHIND) {
         return finish_stopped(input, step, context);
     }
-    // A container that another process has killed has the same exit code as a stopped one.
-    let has_crashed = exit_code.is_some_and(|code| code != 0)
-        && running_at.zip(finished_at).is_some_and(|(from, to)| precedes_stop(step, from, to));
-    let failure = failure
-        .filter(|failure| !(stopping && !has_crashed && is_caused_by_stop(&input.plan.action, failure, step)))
-        .or(unusable);
+    let failure = match failure {
+        Some(failure) if stopping && is_caused_by_stop(&input.plan.action, &failure, step) => {
+            find_earlier_crash(step, running_at.zip(finished_at))
+        }
+        failure => failure,
+    };
+    let failure = failure.or(unusable);
     // Both times come from the clock of the node.
     let duration = running_at.zip(finished_at).filter(|_| !stopping).map(|(from, to)| to - from);
     let failure = failure.or_else(|| duration.and_then(|duration| check_overrun(input.plan, duration)));
@@ -590,6 +593,16 @@ fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResu
 fn precedes_stop(step: &StepStatus, from: DateTime<Utc>, to: DateTime<Utc>) -> bool {
     let is_clock_behind = step.started_at.is_some_and(|started| from + NODE_CLOCK_TOLERANCE <= started);
     !is_clock_behind && step.stop_requested_at.is_some_and(|stopped| to + NODE_CLOCK_TOLERANCE <= stopped)
+}
+
+/// Returns the failure of a container that was killed long before the operator stopped its step. Its exit code is the same as after a stop.
+fn find_earlier_crash(step: &StepStatus, times: Option<(DateTime<Utc>, DateTime<Utc>)>) -> Option<Failure> {
+    let (code, (from, to)) = step.exit_code.filter(|code| *code != 0).zip(times)?;
+    precedes_stop(step, from, to + POD_START_TIME).then(|| Failure {
+        reason: reason::NON_ZERO_EXIT.into(),
+        message: format!("exited with code {code} before the operator stopped it"),
+        ..Failure::default()
+    })
 }
 
 /// Returns the failure of a pod or Job that ran longer than its timeout, but ended before the operator stopped it.
