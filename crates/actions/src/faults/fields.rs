@@ -109,9 +109,7 @@ async fn look_up_target(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Result<
         }
         // The fields can have other paths in another version.
         Some(_) if target.kind.resource.api_version != entry.target.api_version => {
-            let message =
-                format!("the API server no longer serves {}; enable this version in the CRD", entry.target.api_version);
-            return Err(ApiFailure::definite(Class::Other, message));
+            return Err(super::version_not_served(&entry.target));
         }
         Some(object) => TargetLookup::Object(Box::new(target), to_json(&object)),
     })

@@ -248,6 +248,12 @@ pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
     }
 }
 
+/// Returns the failure of a revert that needs an API version that was removed.
+fn version_not_served(target: &ObjectRef) -> ApiFailure {
+    let message = format!("the API server no longer serves {}; enable this version in the CRD", target.api_version);
+    ApiFailure::definite(Class::Other, message)
+}
+
 fn not_started(message: impl Into<String>) -> EntryObservation {
     EntryObservation::NotInjected { reason: reason::INFRASTRUCTURE_ERROR.into(), message: message.into() }
 }

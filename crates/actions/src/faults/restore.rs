@@ -73,6 +73,9 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, manifes
         Ok(None) if ctx.cluster.is_namespace_terminating(&target.namespace).await && target.kind.namespaced => {
             EntryObservation::TargetDeleted { message: format!("namespace {} is being deleted", target.namespace) }
         }
+        Ok(None) if target.kind.resource.api_version != entry.target.api_version => {
+            retry_revert(ctx, &super::version_not_served(&entry.target))
+        }
         Ok(None) => create_again(ctx, entry, &target, manifest.clone()).await,
         Err(failure) => revert_failure(ctx, &entry.target, &failure).await,
     }

@@ -19,7 +19,7 @@ use soak_net::{
     cluster::{
         access::Permission,
         error::{ApiFailure, Class},
-        kinds::{group_version_kind, uid},
+        kinds::{discover_any_version, group_version_kind, may_be_custom, uid},
         pod_summary::convert_time,
         watches::Lease,
     },
@@ -52,10 +52,11 @@ fn watch_deletion(ctx: &StepContext<'_>, lease: Option<Lease>, object: &DynamicO
 async fn finish_without_kind(ctx: &StepContext<'_>, reference: &ResourceRef, missing: ApiFailure) -> StartedStep {
     if let (Ok(ResourceRef { api_version, kind, .. }), Ok(client)) = (render_reference(ctx, reference), ctx.client()) {
         let gvk = group_version_kind(&api_version, &kind);
-        match ctx.cluster.kinds.get_in_any_version(&client, &gvk).await {
-            // The group of a CRD has a dot. Other kinds can't be uninstalled, so they are misspelled.
-            Err(failure) if failure.is_not_found() && gvk.group.contains('.') => {
-                return StartedStep::finished(StepResult::succeeded());
+        match discover_any_version(&client, &gvk).await {
+            // The kind may be misspelled, so the record must show that nothing was deleted.
+            Ok(None) if may_be_custom(&gvk) => {
+                let cause = (reason::NOT_FOUND.to_owned(), format!("kind {kind} does not exist in {}", gvk.group));
+                return StartedStep::finished(StepResult { skipped: Some(Box::new(cause)), ..StepResult::succeeded() });
             }
             Err(failure) => return retry_or_fail(&failure).await,
             Ok(_) => {}

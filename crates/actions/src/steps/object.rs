@@ -23,7 +23,7 @@ use soak_plan::{
 
 pub(super) use soak_net::cluster::object::{ObjectClient, PatchKind, WriteMode, is_path_segment};
 
-/// Message of a step that waits, because the CRD of its object may be installed again.
+/// Message of a step whose kind was removed.
 const MISSING_KIND: &str = "the API server does not serve the kind of the object";
 
 /// Reason why there is no client for an object.
@@ -108,13 +108,13 @@ pub(super) enum WatchedObject {
 /// Reads an object from its watch.
 pub(super) fn watched_object(lease: &Lease) -> WatchedObject {
     match lease.lookup() {
-        Lookup::Syncing if lease.lacks_kind() => WatchedObject::Unavailable(running(MISSING_KIND)),
+        Lookup::Syncing | Lookup::Present(_) if lease.lacks_kind() => WatchedObject::Unavailable(running(MISSING_KIND)),
         Lookup::Syncing => WatchedObject::Unavailable(StepObservation::Unknown),
         Lookup::Absent => WatchedObject::Object(Value::Null),
         Lookup::Present(object) => WatchedObject::Object(serde_json::to_value(&*object).unwrap_or_default()),
         Lookup::Failed { message, transient: true, .. } => WatchedObject::Unavailable(running(message)),
         Lookup::Failed { reason, .. } if reason == reason::NOT_FOUND => {
-            WatchedObject::Unavailable(running(MISSING_KIND))
+            WatchedObject::Unavailable(StepObservation::Finished(StepResult::failed(reason, MISSING_KIND)))
         }
         Lookup::Failed { reason, message, transient: false } => {
             WatchedObject::Unavailable(StepObservation::Finished(StepResult::failed(reason, message)))

@@ -23,7 +23,7 @@ use soak_net::{
         access::{Permission, describe_missing_permissions},
         connections::RunClusters,
         error::{ApiFailure, Class},
-        kinds::group_version_kind,
+        kinds::{group_version_kind, may_be_custom},
     },
     fair,
 };
@@ -237,7 +237,10 @@ async fn check_permissions<'a>(
             Ok(all) => all.into_iter().for_each(|permission| {
                 permissions.entry(permission).or_insert_with(|| ctx.step.field.clone());
             }),
-            Err(failure) if failure.is_not_found() && created.may_have_crds => {}
+            Err(failure)
+                if failure.is_not_found()
+                    && created.may_have_crds
+                    && may_be_custom(&group_version_kind(&it.api_version, &it.kind)) => {}
             Err(failure) if failure.class == Class::Invalid => {
                 return Err(invalid(ctx, reason::INVALID_SPEC, &failure.message));
             }

@@ -8,12 +8,15 @@ use super::{
     object::{ObjectError, WatchedObject, evaluate_conditions, render_reference, watched_object},
     permissions::ObjectAccess,
 };
-use soak_api::step::{ResourceRef, WaitStep};
+use soak_api::{
+    names::reason,
+    step::{ResourceRef, WaitStep},
+};
 use soak_net::{
     clock,
     cluster::{access::Permission, error::Class},
 };
-use soak_plan::observations::{CATCH_UP_TIME, StepObservation};
+use soak_plan::observations::{CATCH_UP_TIME, StepObservation, StepResult};
 
 /// Result of a failed request. The controller repeats the request.
 const TRY_AGAIN: StartedStep = StartedStep::without_handle(StepObservation::Unknown);
@@ -58,6 +61,10 @@ impl StepKind for WaitStep {
         match handle.lease.as_ref().map(watched_object) {
             None => StepObservation::Unknown,
             Some(WatchedObject::Object(object)) => evaluate_conditions(ctx, object, None),
+            // The kind may be installed again.
+            Some(WatchedObject::Unavailable(StepObservation::Finished(StepResult {
+                failure: Some(failure), ..
+            }))) if failure.reason == reason::NOT_FOUND => running(failure.message),
             // The state is unknown while objects are being listed. After a restart, the status then keeps the last message, which saves a
             // write.
             Some(WatchedObject::Unavailable(observation)) => observation,

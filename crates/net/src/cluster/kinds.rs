@@ -130,26 +130,10 @@ impl KindCache {
     /// Returns a kind like [`get`](Self::get), but in another version if the server no longer serves the requested one. Objects remain when
     /// an upgrade removes a version from their CRD.
     pub async fn get_in_any_version(&self, client: &Client, gvk: &GroupVersionKind) -> Result<Kind, ApiFailure> {
-        let missing = match self.get(client, gvk).await {
-            Err(failure) if failure.is_not_found() && !gvk.group.is_empty() => failure,
-            result => return result,
-        };
-        let request = http::Request::get(format!("/apis/{}", gvk.group)).body(Vec::new());
-        let request = request.map_err(|error| ApiFailure::definite(Class::Invalid, error.to_string()))?;
-        let versions = match client.request::<APIGroup>(request).await.map_err(ApiFailure::from) {
-            Err(failure) if failure.is_not_found() => Vec::new(),
-            result => result?.versions,
-        };
-        for version in versions.into_iter().take(MAX_VERSIONS) {
-            let other = GroupVersionKind { version: version.version, ..gvk.clone() };
-            if is_valid_kind(&other) {
-                match discover_kind(client, &other).await {
-                    Err(failure) if failure.is_not_found() => {}
-                    result => return result,
-                }
-            }
+        match self.get(client, gvk).await {
+            Err(missing) if missing.is_not_found() => discover_any_version(client, gvk).await?.ok_or(missing),
+            result => result,
         }
-        Err(missing)
     }
 
     /// Removes all versions of the kind that a CRD defines. The next request then waits until the server has loaded the CRD.
@@ -190,6 +174,34 @@ fn is_valid_kind(gvk: &GroupVersionKind) -> bool {
         && kind.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
 }
 
+/// Returns whether a CRD can define the kind. The group of a CRD must contain a dot.
+pub fn may_be_custom(gvk: &GroupVersionKind) -> bool {
+    gvk.group.contains('.')
+}
+
+/// Searches all versions of a group for a kind, without the cache.
+pub async fn discover_any_version(client: &Client, gvk: &GroupVersionKind) -> Result<Option<Kind>, ApiFailure> {
+    if gvk.group.is_empty() || !is_valid_kind(gvk) {
+        return Ok(None);
+    }
+    let request = http::Request::get(format!("/apis/{}", gvk.group)).body(Vec::new());
+    let request = request.map_err(|error| ApiFailure::definite(Class::Invalid, error.to_string()))?;
+    let versions = match client.request::<APIGroup>(request).await.map_err(ApiFailure::from) {
+        Err(failure) if failure.is_not_found() => Vec::new(),
+        result => result?.versions,
+    };
+    for version in versions.into_iter().take(MAX_VERSIONS) {
+        let other = GroupVersionKind { version: version.version, ..gvk.clone() };
+        if is_valid_kind(&other) {
+            match discover_kind(client, &other).await {
+                Err(failure) if failure.is_not_found() => {}
+                result => return result.map(Some),
+            }
+        }
+    }
+    Ok(None)
+}
+
 /// Requests a kind. The discovery of kube would collect the subresources of each subresource, and a hostile server could return a list for
 /// which their number grows exponentially.
 async fn discover_kind(client: &Client, gvk: &GroupVersionKind) -> Result<Kind, ApiFailure> {
@@ -206,6 +218,14 @@ async fn discover_kind(client: &Client, gvk: &GroupVersionKind) -> Result<Kind, 
     };
     let found = resources.iter().find(|resource| resource.kind == gvk.kind && is_path_segment(&resource.name));
     let Some(found) = found else {
+        if let Some(similar) =
+            resources.iter().find(|it| it.kind != gvk.kind && it.kind.eq_ignore_ascii_case(&gvk.kind))
+        {
+            return Err(ApiFailure::definite(
+                Class::Invalid,
+                format!("kind {} must be spelled {}", gvk.kind, similar.kind),
+            ));
+        }
         let message = format!("kind {} does not exist in {version}; install its CRD or check the spelling", gvk.kind);
         return Err(ApiFailure::definite(Class::NotFound, message));
     };
@@ -302,5 +322,12 @@ mod tests {
         assert!(KindCache::default().get(&client, &gvk).await.is_err_and(|failure| failure.is_not_found()));
         let before = calls.load(Ordering::Relaxed);
         assert!(before > 4, "{before} calls");
+    }
+
+    #[tokio::test]
+    async fn kind_with_wrong_case_is_invalid() {
+        let (client, _) = starting_server(0);
+        let failure = KindCache::default().get(&client, &group_version_kind("v1", "Configmap")).await.unwrap_err();
+        assert_eq!(failure, ApiFailure::definite(Class::Invalid, "kind Configmap must be spelled ConfigMap"));
     }
 }

@@ -87,6 +87,8 @@ impl WatchState {
         self.last_lease_id += 1;
         // The previous step may have installed the kind again.
         if self.lacks_kind() {
+            self.confirmed = false;
+            self.confirmation.reset();
             self.list_requested.notify_waiters();
         }
         if let Some(run) = run {
