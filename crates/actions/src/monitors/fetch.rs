@@ -21,6 +21,7 @@ use soak_api::{
 use soak_net::{
     clock,
     cluster::{
+        error::ApiFailure,
         kinds::{group_version_kind, uid},
         object::is_path_segment,
         watches::Listing,
@@ -34,6 +35,9 @@ use soak_plan::{
     observations::CATCH_UP_TIME,
 };
 
+/// Time after which a missing kind is requested again.
+const KIND_RETRY_DELAY: Duration = Duration::from_secs(1);
+
 /// Fetches the data of one monitor, and keeps its watch.
 pub(super) struct Fetcher {
     /// Whether the monitor reads the resource usage. It is not part of the objects, so changes of pods say nothing about it.
@@ -42,8 +46,8 @@ pub(super) struct Fetcher {
     cluster: watch::Receiver<MonitorCluster>,
     request_timeout: Duration,
     listing: Option<Listing>,
-    /// Time at which the watches will have caught up after an outage.
-    caught_up_at: Option<DateTime<Utc>>,
+    /// Time at which a failed fetch is repeated, regardless of the interval.
+    retry_at: Option<DateTime<Utc>>,
     recent: pods::RecentPeriod,
 }
 
@@ -58,7 +62,7 @@ impl Fetcher {
             cluster,
             request_timeout: plan.request_timeout(),
             listing: None,
-            caught_up_at: None,
+            retry_at: None,
         }
     }
 
@@ -72,7 +76,7 @@ impl Fetcher {
         };
         tokio::select! {
             () = object => {}
-            () = tokio::time::sleep(self.caught_up_at.map_or(Duration::MAX, clock::until)) => {}
+            () = tokio::time::sleep(self.retry_at.map_or(Duration::MAX, clock::until)) => {}
             Ok(()) = self.cluster.changed() => {}
         }
     }
@@ -88,7 +92,7 @@ impl Fetcher {
     ///
     /// Returns an error if the data can't be fetched.
     pub(super) async fn fetch(&mut self, source: &Source) -> Result<Option<Vec<Subject>>, String> {
-        self.caught_up_at = None;
+        self.retry_at = None;
         // Rendered each time, because the result can be too large to keep it for the whole run.
         match render(source, &self.ctx.scope)? {
             Source::Resource(it) => {
@@ -124,8 +128,8 @@ impl Fetcher {
         let Some(mut cluster) = cluster? else { return Ok(None) };
         // A watch keeps the last known objects during an outage. Other clusters have a health check.
         let interrupted_at = cluster.pods.interrupted_at().filter(|_| !cluster.is_remote);
-        self.caught_up_at = interrupted_at.map(|at| at + CATCH_UP_TIME).filter(|at| clock::now() < *at);
-        if self.caught_up_at.is_some() {
+        self.retry_at = interrupted_at.map(|at| at + CATCH_UP_TIME).filter(|at| clock::now() < *at);
+        if self.retry_at.is_some() {
             return Err("the operator can't watch its API server".into());
         }
         if !self.listing.as_ref().is_some_and(|listing| listing.belongs_to(&cluster.watches)) {
@@ -134,7 +138,10 @@ impl Fetcher {
             let kinds = cluster.kinds.clone();
             let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
             drop(cluster);
-            let kind = kinds.get(&client, &group_version_kind(api_version, kind)).await.map_err(|it| it.message)?;
+            let kind = kinds.get(&client, &group_version_kind(api_version, kind)).await;
+            // The setup can install the kind.
+            self.retry_at = kind.as_ref().is_err_and(ApiFailure::is_not_found).then(|| clock::now() + KIND_RETRY_DELAY);
+            let kind = kind.map_err(|failure| failure.message)?;
             cluster = match &self.cluster.borrow().connection {
                 Ok(Some(cluster)) if Arc::ptr_eq(&cluster.kinds, &kinds) => cluster.clone(),
                 // The monitor has moved to another cluster and will be evaluated again.
