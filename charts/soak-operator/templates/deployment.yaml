@@ -38,7 +38,7 @@ spec:
       annotations:
         kubectl.kubernetes.io/default-container: operator
         {{- if not .Values.serviceAccount.create }}
-        # Replaces the pod when Helm deletes its service account, because its token becomes invalid.
+        # The pod's token becomes invalid when Helm deletes the service account. This annotation forces a new pod.
         soak.dev/service-account: external
         {{- end }}
         {{- with .Values.podAnnotations }}

@@ -102,7 +102,7 @@ pub(super) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut Soak
 /// Fault that no cycle has tested.
 pub(super) struct UntestedFault {
     pub name: String,
-    /// Whether the run can't succeed without the fault.
+    /// Whether the fault must be tested for the run to succeed.
     pub is_required: bool,
 }
 

@@ -58,7 +58,7 @@ pub(super) fn record(
 }
 
 /// Returns whether a wait for monitors or watches counts as an outage. If a monitor has failed on a reachable cluster, the
-/// system can be the cause.
+/// system under test may be the cause.
 pub(super) fn is_evaluation_late(
     due_at: DateTime<Utc>,
     failure: Option<(&str, String)>,

@@ -194,7 +194,7 @@ pub(super) fn advance(
     }
 }
 
-/// Stops the remaining steps of a phase whose other steps have finished, and then finishes the phase.
+/// Stops the background steps of a phase after its other steps have finished. Then finishes the phase.
 fn stop_background_steps(
     plan: &PhasePlan,
     phase: &mut PhaseStatus,

@@ -34,7 +34,7 @@ const LIST_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 /// Time by which the end of a container and a time of the operator must differ to have a certain order. The kubelet reports whole seconds,
 /// and its clock can differ by two seconds.
 const NODE_CLOCK_TOLERANCE: TimeDelta = TimeDelta::seconds(3);
-/// Time within which a pod usually starts. If the clock of a node is behind by less than this, the start time of a pod doesn't reveal it.
+/// Time within which a pod usually starts. A pod's start time doesn't reveal that the node's clock is behind by less than this.
 const POD_START_TIME: TimeDelta = TimeDelta::seconds(5);
 
 /// Minimum and maximum delay before a step whose object was rejected starts again.
@@ -595,7 +595,7 @@ fn precedes_stop(step: &StepStatus, from: DateTime<Utc>, to: DateTime<Utc>) -> b
     !is_clock_behind && step.stop_requested_at.is_some_and(|stopped| to + NODE_CLOCK_TOLERANCE <= stopped)
 }
 
-/// Returns the failure of a container that was killed long before the operator stopped its step. Its exit code is the same as after a stop.
+/// Returns the failure of a container that was killed long before the operator stopped its step. A stop causes the same exit code.
 fn find_earlier_crash(step: &StepStatus, times: Option<(DateTime<Utc>, DateTime<Utc>)>) -> Option<Failure> {
     let (code, (from, to)) = step.exit_code.filter(|code| *code != 0).zip(times)?;
     precedes_stop(step, from, to + POD_START_TIME).then(|| Failure {

@@ -209,7 +209,7 @@ impl FaultContext<'_> {
             .map_err(|error| ApiFailure::definite(Class::Invalid, error.to_string()))
     }
 
-    /// Returns a client for an object. The object may not exist. If its UID is known, the client can use another API version.
+    /// Returns a client for an object that might not exist. If the object's UID is known, the client can use another API version.
     pub(crate) async fn resolve(&self, object: &ObjectRef) -> Result<ObjectClient, ApiFailure> {
         let ObjectRef { api_version, kind, namespace, name, uid } = object;
         let namespace = if namespace.is_empty() { &self.injection.namespace } else { namespace };

@@ -248,7 +248,7 @@ pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
     }
 }
 
-/// Returns the failure of a revert that needs an API version that was removed.
+/// Returns the failure of a revert that needs a removed API version.
 fn version_not_served(target: &ObjectRef) -> ApiFailure {
     let message = format!("the API server no longer serves {}; enable this version in the CRD", target.api_version);
     ApiFailure::definite(Class::Other, message)

@@ -45,7 +45,7 @@ pub struct RecoveryWatch {
     started_at: Option<DateTime<Utc>>,
     unhealthy_at: Option<DateTime<Utc>>,
     healthy_since: Option<(Instant, DateTime<Utc>)>,
-    /// Time at which no target was shutting down anymore.
+    /// Time of the first check that found no target still shutting down.
     stopped_at: Option<Instant>,
 }
 

@@ -139,7 +139,7 @@ impl Fetcher {
             let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
             drop(cluster);
             let kind = kinds.get(&client, &group_version_kind(api_version, kind)).await;
-            // The setup can install the kind.
+            // The setup may install the kind later.
             self.retry_at = kind.as_ref().is_err_and(ApiFailure::is_not_found).then(|| clock::now() + KIND_RETRY_DELAY);
             let kind = kind.map_err(|failure| failure.message)?;
             cluster = match &self.cluster.borrow().connection {

@@ -48,7 +48,7 @@ fn watch_deletion(ctx: &StepContext<'_>, lease: Option<Lease>, object: &DynamicO
     StartedStep::with_handle(deleting(ctx, "the object is being deleted".into()), handle)
 }
 
-/// Returns the result of a step whose kind the API server doesn't serve. The object can still exist in another version of the kind.
+/// Returns the result of a step if the API server doesn't serve the object's kind. The object can still exist in another API version.
 async fn finish_without_kind(ctx: &StepContext<'_>, reference: &ResourceRef, missing: ApiFailure) -> StartedStep {
     if let (Ok(ResourceRef { api_version, kind, .. }), Ok(client)) = (render_reference(ctx, reference), ctx.client()) {
         let gvk = group_version_kind(&api_version, &kind);

@@ -23,7 +23,7 @@ use soak_plan::{
 
 pub(super) use soak_net::cluster::object::{ObjectClient, PatchKind, WriteMode, is_path_segment};
 
-/// Message of a step whose kind was removed.
+/// Message that a step reports if the kind of its object was removed.
 const MISSING_KIND: &str = "the API server does not serve the kind of the object";
 
 /// Reason why there is no client for an object.

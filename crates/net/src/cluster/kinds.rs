@@ -22,7 +22,7 @@ use super::{
 
 /// Time after which a kind is requested again. Its CRD may have been replaced by one with another scope.
 const FOUND_TTL: Duration = Duration::from_mins(10);
-/// Maximum number of versions of a group in which a kind is searched.
+/// Maximum number of versions of an API group to search for a kind.
 const MAX_VERSIONS: usize = 16;
 /// Maximum number of cached kinds.
 const MAX_KINDS: NonZeroUsize = NonZeroUsize::new(512).expect("not zero");
@@ -103,7 +103,7 @@ impl KindCache {
                 format!("apiVersion `{}` and kind `{}` are not valid", gvk.api_version(), gvk.kind),
             ));
         }
-        // A missing kind is always requested again, because the previous step can have installed it.
+        // A missing kind is always requested again, because the previous step may have installed it.
         if let Some(Ok(kind)) = self.fresh_result(gvk) {
             return Ok(kind);
         }

@@ -44,7 +44,7 @@ impl ObjectClient {
     /// Reads the object. Returns `None` if it does not exist. A denial must be [confirmed](retry_until_confirmed).
     pub async fn get(&self) -> Result<Option<DynamicObject>, ApiFailure> {
         let result = retry_until_confirmed(Class::Forbidden, async || Ok(self.api().get_opt(&self.name).await?)).await;
-        // A missing object is not an error, so the server no longer serves this version of the kind.
+        // A missing object returns `None`, so this error means that the server no longer serves this version of the kind.
         if result.as_ref().is_err_and(ApiFailure::is_not_found) {
             self.kinds.remove(&group_version_kind(&self.kind.resource.api_version, &self.kind.resource.kind));
         }

@@ -64,7 +64,7 @@ pub fn watch_backoff() -> impl Backoff + 'static {
 /// Watches objects and passes all events and failures to `sink`. Never returns.
 ///
 /// The backoff after failures grows to 30 s, or to 2 s while the API server is unreachable or lacks the kind. The backoff of kube is not
-/// sufficient, because it starts again with each list, so that a forbidden watch would send a request per second.
+/// sufficient, because each list resets it. A forbidden watch would then send one request per second.
 pub(super) async fn watch_objects<K>(
     api: Api<K>,
     selection: WatchSelector,
