@@ -43,6 +43,7 @@ fn record(run: &RunRef, cycle: u32, log: &str) -> CycleRecord {
         failure: None,
         was_suspended: false,
         delayed_at: None,
+        must_stop: false,
         had_outage: false,
         steps: vec![step; 64],
     };

@@ -61,6 +61,7 @@ pub(super) fn new(plan: &PhasePlan, at: DateTime<Utc>) -> PhaseStatus {
         was_suspended: false,
         had_outage: false,
         delayed_at: None,
+        must_stop: false,
         steps: plan
             .steps
             .iter()
@@ -119,7 +120,9 @@ pub(super) fn advance(
     }
     if phase.failure.is_none() {
         // A step can have failed while the operator was down, before the section had to stop.
-        if section.stop_reason.is_some() && is_searching_after_restart(plan, phase, &section.key, context) {
+        phase.must_stop =
+            section.stop_reason.is_some() && is_searching_after_restart(plan, phase, &section.key, context);
+        if phase.must_stop {
             return;
         }
         phase.failure = find_failure(plan, phase, section, context);

@@ -125,7 +125,7 @@ impl InjectionReconciler<'_> {
 
 /// Returns the state of the live step that has created an injection. If the run tries to delete the injection, the step counts as being
 /// stopped. Returns `None` if the status doesn't reflect the run's current generation, because a user may have just aborted or deleted the
-/// run.
+/// run. Also returns `None` if the step is about to be stopped.
 fn find_step_state(status: &SoakRunStatus, run: &ObjectMeta, injection: &str) -> Option<StepState> {
     if find_tracked(status, injection).is_some_and(|object| object.deletion_requested_at.is_some()) {
         return Some(StepState::Stopping);
@@ -134,7 +134,7 @@ fn find_step_state(status: &SoakRunStatus, run: &ObjectMeta, injection: &str) ->
     let key = live_steps(status).into_iter().find(|step| attempt_name(name, uid, step) == injection)?;
     let phase = status.current_section.as_ref()?.phases.iter().find(|phase| phase.name == key.phase)?;
     let step = phase.steps.iter().find(|step| step.name == key.step)?;
-    (Some(status.observed_generation) == run.generation).then_some(step.state)
+    (Some(status.observed_generation) == run.generation && !phase.must_stop).then_some(step.state)
 }
 
 fn find_tracked<'a>(status: &'a SoakRunStatus, injection: &str) -> Option<&'a TrackedObject> {

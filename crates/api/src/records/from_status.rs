@@ -90,6 +90,7 @@ fn phase_record(phase: &PhaseStatus, logs: &BTreeMap<String, LogTail>) -> PhaseR
         failure,
         was_suspended,
         delayed_at: _,
+        must_stop: _,
         had_outage,
         steps,
     } = phase;

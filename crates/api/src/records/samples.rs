@@ -101,6 +101,7 @@ pub(super) fn section() -> SectionStatus {
         failure: (outcome != Some(Outcome::Succeeded)).then(failure),
         was_suspended: false,
         delayed_at: None,
+        must_stop: false,
         had_outage: false,
         steps,
     };

@@ -205,6 +205,7 @@ fn built(shape: &SectionShape) -> CycleRecord {
         failure: Some(failure.clone()),
         was_suspended: false,
         delayed_at: None,
+        must_stop: false,
         had_outage: false,
         steps: steps.to_vec(),
         ..template.clone()

@@ -261,6 +261,9 @@ pub struct PhaseStatus {
     /// Time since which the phase has waited only for steps that the operator can't start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delayed_at: Option<DateTime<Utc>>,
+    /// Whether the phase must stop, but first searches for the results of its steps after a restart. No faults start during that time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub must_stop: bool,
     /// Whether the operator was down or could not reach its API server during the phase.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub had_outage: bool,

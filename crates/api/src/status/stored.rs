@@ -399,6 +399,7 @@ mod tests {
             failure: None,
             was_suspended: false,
             delayed_at: None,
+            must_stop: false,
             had_outage: false,
             steps: vec![step("load", StepState::Active), step("roll", StepState::Succeeded)],
         };

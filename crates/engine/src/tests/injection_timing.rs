@@ -241,3 +241,14 @@ fn step_that_started_without_injecting_its_fault_makes_run_inconclusive() {
     let status = World::new(spec_with_steps(steps)).run_for(HOUR);
     assert_eq!((status.phase, status.tested_faults["work/fault"]), (RunPhase::Inconclusive, 0));
 }
+
+#[test]
+fn status_shows_abort_while_operator_searches_for_injection() {
+    let mut world = start_injection();
+    world.step_observations.insert(world.started_steps[0].0.clone(), StepObservation::Searching);
+    world.now += TimeDelta::seconds(1);
+    world.restarted_at = Some(world.now);
+    world.edit(json!({"abort": true}));
+    let phase = world.next_decision().status.current_section.unwrap().phases.remove(0);
+    assert_eq!((phase.steps[1].state, phase.must_stop), (StepState::Active, true));
+}

@@ -476,6 +476,7 @@ mod tests {
             failure: None,
             was_suspended: false,
             delayed_at: None,
+            must_stop: false,
             had_outage: false,
             steps,
         };
