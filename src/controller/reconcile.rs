@@ -79,8 +79,11 @@ pub(super) trait Reconciler: Send + Sync + 'static {
         cache: &Arc<Self::Cache>,
     ) -> impl Future<Output = Result<Action, ReconcileError>> + Send;
 
-    /// Caches the object that the API server returned after a conflict, because the watch can be interrupted.
-    fn record_conflict(_cache: &Self::Cache, _stored: Self::Object) {}
+    /// Caches the object that the API server returned after a conflict, because the watch can be interrupted. Returns whether the next
+    /// reconcile uses that object.
+    fn record_conflict(_cache: &Self::Cache, _stored: Self::Object) -> bool {
+        false
+    }
 
     /// Drops observations that may be outdated after an error.
     fn record_error(_cache: &Self::Cache) {}
@@ -320,7 +323,11 @@ async fn reload_after_conflict<R: Reconciler>(
     let Some(stored) = stored.filter(|stored| stored.meta().uid == metadata.uid) else {
         return Ok(Action::AwaitChange);
     };
-    R::record_conflict(cache, stored);
+    let is_watch_behind = stored.meta().resource_version != metadata.resource_version;
+    if !R::record_conflict(cache, stored) && is_watch_behind {
+        // Each write would conflict until the watch reports the change.
+        return Ok(Action::AwaitChange);
+    }
     Ok(Action::Requeue(cache.as_ref().record_conflict()))
 }
 

@@ -99,10 +99,8 @@ impl Reconciler for RunController {
         result
     }
 
-    fn record_conflict(cache: &RunCache, stored: CachedRun) {
-        if let Ok(run) = stored.parse() {
-            cache.record_conflict(run);
-        }
+    fn record_conflict(cache: &RunCache, stored: CachedRun) -> bool {
+        stored.parse().map(|run| cache.record_conflict(run)).is_ok()
     }
 
     fn record_error(cache: &RunCache) {

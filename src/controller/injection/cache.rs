@@ -116,13 +116,14 @@ impl InjectionCache {
         self.inner.lock().latest = Some(injection);
     }
 
-    /// Stores the injection that the API server returned after a conflict.
+    /// Stores the injection that the API server returned after a conflict. Returns whether the injection was stored.
     ///
     /// An injection without a journal is not stored. It must wait for the watch, which also reports the claims of other
     /// injections.
-    pub(super) fn record_conflict(&self, stored: FailureInjection) {
+    pub(super) fn record_conflict(&self, stored: FailureInjection) -> bool {
         let has_journal = stored.status.as_ref().is_some_and(|status| !status.journal.is_empty());
         self.inner.lock().latest = has_journal.then_some(stored);
+        has_journal
     }
 
     /// Drops the injection after an error, so that the next reconcile uses the version of the watch.
@@ -497,9 +498,9 @@ mod tests {
         let active = FailureInjectionStatus { journal: vec![JournalEntry::default()], ..pending.clone() };
         let cache = InjectionCache::default();
         let cached = version("5", pending.clone());
-        cache.record_conflict(version("7", pending));
+        assert!(!cache.record_conflict(version("7", pending)));
         assert_eq!(cache.latest(&cached).metadata.resource_version.as_deref(), Some("5"));
-        cache.record_conflict(version("8", active));
+        assert!(cache.record_conflict(version("8", active)));
         assert_eq!(cache.latest(&cached).metadata.resource_version.as_deref(), Some("8"));
     }
 

@@ -205,10 +205,8 @@ impl Reconciler for InjectionContext {
         Box::pin(reconciler.reconcile().instrument(span)).await
     }
 
-    fn record_conflict(cache: &InjectionCache, stored: CachedInjection) {
-        if let Ok((injection, _)) = parse(&stored) {
-            cache.record_conflict(injection);
-        }
+    fn record_conflict(cache: &InjectionCache, stored: CachedInjection) -> bool {
+        parse(&stored).is_ok_and(|(injection, _)| cache.record_conflict(injection))
     }
 
     fn record_error(cache: &InjectionCache) {
