@@ -146,10 +146,9 @@ pub(super) fn advance(
     for index in find_late_retries(plan, &phase.steps) {
         step::cancel_retry(&section.step_input(plan, &plan.steps[index], None), &mut phase.steps[index], context);
     }
-    let (injections, sequence): (Vec<_>, Vec<_>) = plan.groups.iter().partition(|group| group.independent);
     let is_searching = is_searching_steps(plan, phase, &section.key, context);
     let mut complete = true;
-    for group in sequence.into_iter().chain(injections) {
+    for group in &plan.groups {
         // A fault that starts after the last step tests nothing. After an outage, the steps may have finished unnoticed.
         let may_start = if group.independent { !complete && !is_searching } else { complete };
         if !may_start {

@@ -100,7 +100,8 @@ pub struct StepGroup {
     pub steps: std::ops::Range<usize>,
     /// Whether the next group starts without waiting for this one.
     pub background: bool,
-    /// Whether the group is not part of the sequence, so that its outcome doesn't affect other groups.
+    /// Whether the group is not part of the sequence, so that its outcome doesn't affect other groups. Independent groups are
+    /// listed last in their phase.
     pub independent: bool,
     /// Whether the first failure stops the other steps of the group.
     pub fail_fast: bool,

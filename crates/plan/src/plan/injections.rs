@@ -46,9 +46,7 @@ pub(super) fn add(
         step.timing = Some(timing);
         let index = phase.steps.len();
         phase.steps.push(step);
-        phase
-            .groups
-            .insert(0, StepGroup { steps: index..index + 1, background: true, independent: true, fail_fast: true });
+        phase.groups.push(StepGroup { steps: index..index + 1, background: true, independent: true, fail_fast: true });
     }
     Ok(())
 }
