@@ -115,7 +115,7 @@ pub mod reason {
         pub const FAILURE_POLICY_EXCEEDED: &str = "FailurePolicyExceeded";
         /// The run has not met its criteria.
         pub const CRITERIA_NOT_MET: &str = "CriteriaNotMet";
-        /// There is not enough data for a verdict with the required confidence.
+        /// There is not enough data for a verdict, or no cycle has tested a required fault.
         pub const INCONCLUSIVE: &str = "Inconclusive";
         /// The run is inconclusive only because no comparable earlier run exists. Later runs of the schedule use it as their baseline.
         pub const NO_BASELINE: &str = "NoBaseline";

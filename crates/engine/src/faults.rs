@@ -92,11 +92,25 @@ pub(super) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut Soak
     let has_result = cycle.outcome != Some(Outcome::Inconclusive);
     for phase in &cycle.phases {
         for step in injections(plan, cycle.section, std::slice::from_ref(phase)).filter(|step| step.attempt > 0) {
-            let is_tested = has_result && step.outputs.contains_key("injectedAt") && !had_no_effect(step);
+            let is_tested = has_result
+                && step.outputs.contains_key("injectedAt")
+                && !had_no_effect(step)
+                && !may_have_missed_steps(plan, phase, step);
             let count = status.tested_faults.entry(format!("{}/{}", phase.name, step.name)).or_default();
             *count = count.saturating_add(is_tested.into());
         }
     }
+}
+
+/// Returns whether an outage may have delayed a background fault until the foreground steps had finished.
+fn may_have_missed_steps(plan: &Plan, phase: &PhaseStatus, fault: &StepStatus) -> bool {
+    let is_foreground =
+        |step: &StepStatus| plan.step(SectionKind::Cycle, &phase.name, &step.name).is_some_and(|it| !it.background);
+    let finished_at = phase.steps.iter().filter(|step| is_foreground(step)).filter_map(|step| step.finished_at).max();
+    let injected_at = fault.outputs.get("injectedAt").and_then(OutputValue::as_time);
+    // If the fault was first confirmed during the revert, it may have become active later than `injectedAt`.
+    let is_unconfirmed = fault.stop_requested_at.is_some() && !fault.has_started;
+    phase.had_outage && !is_foreground(fault) && finished_at.is_some() && (injected_at > finished_at || is_unconfirmed)
 }
 
 /// Fault that no cycle has tested.

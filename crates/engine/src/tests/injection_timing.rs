@@ -252,3 +252,20 @@ fn status_shows_abort_while_operator_searches_for_injection() {
     let phase = world.next_decision().status.current_section.unwrap().phases.remove(0);
     assert_eq!((phase.steps[1].state, phase.must_stop), (StepState::Active, true));
 }
+
+#[test]
+fn fault_that_outage_delays_until_after_last_step_is_not_tested() {
+    for (seconds, is_confirmed, verdict) in
+        [(1, true, RunPhase::Succeeded), (12, true, RunPhase::Inconclusive), (1, false, RunPhase::Inconclusive)]
+    {
+        let mut world = start_injection();
+        let (key, injected_at) = (world.started_steps[0].0.clone(), world.now + TimeDelta::seconds(seconds));
+        for (delay, since) in [(9, None), (3, is_confirmed.then_some(injected_at))] {
+            world.step_observations.insert(key.clone(), StepObservation::Running { since, message: String::new() });
+            world.advance_seconds(delay);
+        }
+        let outputs = serde_json::from_value(json!({"injectedAt": injected_at})).unwrap();
+        world.finish_step(key, StepResult { outputs, had_outage: true, ..StepResult::succeeded() });
+        assert_eq!(world.run_for(HOUR).phase, verdict, "{seconds} {is_confirmed}");
+    }
+}
