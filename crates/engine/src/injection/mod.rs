@@ -288,16 +288,19 @@ impl InjectionMachine<'_> {
     fn report_missed_fault(&mut self) {
         let status = &self.status;
         let is_missed = |entry: &&JournalEntry| entry.injected_at.is_none() && entry.state != EntryState::TargetDeleted;
-        // A drain evicts its pods one after the other.
-        let is_drain = self.plan.is_ok_and(|plan| matches!(plan.fault, Fault::Node(_)));
         if status.termination_reason == reason::ABORTED
             && status.failure_message.is_empty()
-            && !(is_drain && status.injected_at.is_some())
+            && !(self.is_drain() && status.injected_at.is_some())
             && self.is_overdue(status.journaled_at, status.revert_started_at.unwrap_or(self.now))
             && let Some(entry) = status.journal.iter().find(is_missed)
         {
             self.report_failure(&describe_missed_target(entry));
         }
+    }
+
+    /// Returns whether the fault is a node fault. A drain evicts the pods of the node one after the other.
+    fn is_drain(&self) -> bool {
+        self.plan.is_ok_and(|plan| matches!(plan.fault, Fault::Node(_)))
     }
 
     /// Returns whether a pending injection is due, but can't start.
@@ -404,16 +407,19 @@ impl InjectionMachine<'_> {
         self.emit_event(ObjectEventType::Normal, event::INJECTED, message);
     }
 
-    /// Returns the journal entry of a target whose fault is overdue. Ignores deletions, because they can last for a grace period.
+    /// Returns the journal entry of a target whose fault is overdue. Ignores deletions of pods, because they can last for a grace period.
     fn find_stuck_entry(&self) -> Option<&JournalEntry> {
         let is_stuck = |entry: &&JournalEntry| {
-            let deletes = matches!(entry.revert, RevertAction::Nothing | RevertAction::Restore { .. });
-            entry.state == EntryState::Planned && !entry.message.is_empty() && !deletes
+            let deletes_pod = deletes(&entry.revert) && entry.target.kind == "Pod";
+            entry.state == EntryState::Planned && !entry.message.is_empty() && !deletes_pod
         };
         let is_late = self.status.journaled_at.is_some_and(|at| at + USUAL_INJECT_TIME <= self.now);
         // These faults become active on all targets at once, unless a request fails.
-        let is_partial =
-            self.status.journal.iter().any(|entry| entry.injected_at.is_some() && is_immediate(&entry.revert));
+        let is_partial = self
+            .status
+            .journal
+            .iter()
+            .any(|entry| entry.injected_at.is_some() && (is_immediate(&entry.revert) || deletes(&entry.revert)));
         self.status.journal.iter().find(is_stuck).filter(|_| is_late || is_partial)
     }
 
@@ -430,6 +436,7 @@ impl InjectionMachine<'_> {
         {
             match self.observations.entries.get(&index).filter(|_| entry.state == EntryState::Planned) {
                 Some(EntryObservation::NotInjected { .. }) if !entry.message.is_empty() => blocked = Some(entry),
+                _ if !self.is_drain() => {}
                 // The pod was still terminating.
                 Some(EntryObservation::Injected { .. }) => return,
                 _ if entry.injected_at > Some(recently) => return,
@@ -747,6 +754,11 @@ fn describe_missed_target(entry: &JournalEntry) -> String {
 /// Returns whether a single request injects or reverts a fault.
 const fn is_immediate(revert: &RevertAction) -> bool {
     matches!(revert, RevertAction::Fields { .. } | RevertAction::Toxic(_))
+}
+
+/// Returns whether a fault deletes its target.
+const fn deletes(revert: &RevertAction) -> bool {
+    matches!(revert, RevertAction::Nothing | RevertAction::Restore { .. })
 }
 
 /// Returns whether a fault lasts until it is reverted. A killed pod or a single signal has nothing to revert.

@@ -556,7 +556,9 @@ fn abort_fails_injection_only_if_it_is_stuck() {
 #[test]
 fn abort_fails_injection_whose_evictions_were_blocked() {
     let exists = EntryObservation::NotInjected { reason: String::new(), message: String::new() };
-    let mut world = World::new(&json!({"patch": null, "podKill": {}, "target": {"name": "web"}, "abort": true}));
+    let mut world = World::new(
+        &json!({"patch": null, "node": {"drain": true}, "duration": "1m", "target": {"name": "web"}, "abort": true}),
+    );
     let deleted = EntryObservation::Injected { at: world.now, message: String::new() };
     for (message, observation, seconds_since_eviction, phase) in [
         ("blocked by a disruption budget", &exists, 10, InjectionPhase::Failed),
@@ -765,4 +767,28 @@ fn aborted_injection_fails_if_request_for_one_target_has_failed() {
     status.journal.push(JournalEntry { revert, message: "internal error".into(), ..JournalEntry::default() });
     world.apply(Event::Abort);
     assert!(world.decide(&InjectionObservations::default()).status.failure_message.contains("internal error"));
+}
+
+#[test]
+fn aborted_injection_fails_if_deletion_of_one_target_has_failed() {
+    let restore = RevertAction::Restore { manifest: json!({}) };
+    for (kind, revert) in [("ConfigMap", restore), ("ConfigMap", RevertAction::Nothing), ("Pod", RevertAction::Nothing)]
+    {
+        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+        let status = world.injection.status.as_mut().unwrap();
+        (status.phase, status.injected_at) = (InjectionPhase::Injecting, None);
+        (status.journal[0].target.kind, status.journal[0].revert) = (kind.into(), revert.clone());
+        let target = status.journal[0].target.clone();
+        status.journal.push(JournalEntry {
+            target,
+            revert,
+            message: "internal error".into(),
+            ..JournalEntry::default()
+        });
+        world.apply(Event::Abort);
+        let mut observations = InjectionObservations::default();
+        world.injection.status = Some(world.decide(&observations).status);
+        observations.entries.insert(1, EntryObservation::NotInjected { reason: String::new(), message: String::new() });
+        assert!(world.decide(&observations).status.failure_message.contains("internal error"), "{kind}");
+    }
 }
