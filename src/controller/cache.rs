@@ -76,6 +76,7 @@ struct Inner {
     step_file_bytes: Option<u64>,
     deleted_objects: HashSet<String>,
     deletion_problems: BTreeMap<String, String>,
+    request_failed_at: Option<DateTime<Utc>>,
     settled_notifications: Vec<String>,
     redactor: Option<(Instant, Redactor)>,
     running_tasks: HashSet<Task>,
@@ -134,6 +135,8 @@ pub struct CachedObservations {
     pub deleted_objects: Vec<String>,
     /// Reasons why other tracked objects still exist.
     pub deletion_problems: BTreeMap<String, String>,
+    /// Time of the latest failed request to stop a step or to delete a tracked object.
+    pub request_failed_at: Option<DateTime<Utc>>,
     /// IDs of the notifications that the receiver has accepted or rejected.
     pub settled_notifications: Vec<String>,
 }
@@ -198,7 +201,13 @@ impl RunCache {
             deleted_objects: inner.deleted_objects.iter().cloned().collect(),
             deletion_problems: inner.deletion_problems.clone(),
             settled_notifications: inner.settled_notifications.clone(),
+            request_failed_at: inner.request_failed_at,
         }
+    }
+
+    /// Records the time of a failed request to stop a step or to delete a tracked object.
+    pub fn record_failed_request(&self) {
+        self.inner.lock().request_failed_at = Some(clock::now());
     }
 
     /// Stores the reason if the object store has lost records.

@@ -66,6 +66,7 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
     Observations {
         since: Some(cache.observed_since()),
         interrupted_at: ctx.clusters.operator_cluster().pods.interrupted_at().max(cache.failures.interrupted_at()),
+        request_failed_at: cached.request_failed_at,
         // The reconciler knows the stored spec.
         spec_changed: false,
         steps,

@@ -27,7 +27,10 @@ use super::{
 use soak_actions::steps::{self, DeleteResult};
 use soak_api::{SoakRun, SoakRunStatus, status::TrackedObject, step::StartBehavior};
 use soak_net::{
-    cluster::{Cluster, error::ApiFailure},
+    cluster::{
+        Cluster,
+        error::{ApiFailure, Class},
+    },
     fair::{self, FairPermit},
 };
 use soak_plan::{Effect, Plan, StepKey, StepObservation, expr::Scope, object_key};
@@ -200,6 +203,9 @@ async fn run_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, effect:
                 Ok(()) => TaskResult::Retry,
                 Err(failure) => {
                     warn!(step = key.step, %failure, "failed to stop a step");
+                    if failure.class == Class::Transient {
+                        cache.record_failed_request();
+                    }
                     TaskResult::Retry
                 }
             }
@@ -304,7 +310,7 @@ async fn run_task_without_plan(ctx: &ControllerContext, cache: &RunCache, run: &
             TaskResult::Retry
         }
         Effect::DeleteObject(object) => match clusters.get_by_identity(&object.cluster, &object.cluster_id) {
-            Ok(cluster) => delete_object(cluster, run, &object).await,
+            Ok(cluster) => delete_object(cluster, cache, run, &object).await,
             Err(failure) => handle_missing_cluster(ctx, run, &object, &failure).await,
         },
         Effect::AcquireMutex(key) => mutex::acquire(ctx, run, &key).await,
@@ -315,9 +321,13 @@ async fn run_task_without_plan(ctx: &ControllerContext, cache: &RunCache, run: &
     }
 }
 
-async fn delete_object(cluster: &Cluster, run: &SoakRun, object: &TrackedObject) -> TaskResult {
+async fn delete_object(cluster: &Cluster, cache: &RunCache, run: &SoakRun, object: &TrackedObject) -> TaskResult {
     let Some(status) = &run.status else { return TaskResult::Retry };
-    match steps::delete_tracked_object(cluster, &run_identity(run), object, status).await {
+    let result = steps::delete_tracked_object(cluster, &run_identity(run), object, status).await;
+    if matches!(result, DeleteResult::Failed { .. }) {
+        cache.record_failed_request();
+    }
+    match result {
         DeleteResult::Deleted | DeleteResult::NotOwned | DeleteResult::KindNotServed => {
             TaskResult::Reported(TaskOutput::ObjectDeleted(object_key(object)))
         }

@@ -29,7 +29,8 @@ pub(super) fn record(
     context: &mut Context<'_>,
 ) {
     let Some(phase) = section.phases.last_mut() else { return };
-    phase.had_outage |= context.resumed_at().is_some_and(|at| phase.first_started_at < at.trunc_subsecs(3));
+    let outage_at = context.resumed_at().max(context.observations.request_failed_at);
+    phase.had_outage |= outage_at.is_some_and(|at| phase.first_started_at < at.trunc_subsecs(3));
     let Some(plan) = plans.iter().find(|plan| plan.name == phase.name && phase.outcome.is_none()) else { return };
     let (mut has_delayed_step, mut has_other_step, mut waits_for_system) = (false, false, false);
     for (step_plan, status) in plan.steps.iter().zip(&phase.steps).filter(|(_, status)| is_unfinished(status)) {

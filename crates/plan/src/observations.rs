@@ -208,6 +208,8 @@ pub struct Observations {
     pub since: Option<DateTime<Utc>>,
     /// Latest time at which the operator could not watch its cluster.
     pub interrupted_at: Option<DateTime<Utc>>,
+    /// Time of the latest failed request to stop a step or to delete a tracked object.
+    pub request_failed_at: Option<DateTime<Utc>>,
     /// Whether the spec was changed since the run attempt started. The plan is still that of the attempt, unless it is lost.
     pub spec_changed: bool,
     /// Steps that are running. A missing step counts as [`StepObservation::Unknown`].

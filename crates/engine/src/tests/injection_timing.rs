@@ -254,7 +254,7 @@ fn status_shows_abort_while_operator_searches_for_injection() {
 }
 
 #[test]
-fn fault_that_outage_delays_until_after_last_step_is_not_tested() {
+fn fault_delayed_past_last_step_by_outage_is_untested() {
     for (seconds, is_confirmed, verdict) in
         [(1, true, RunPhase::Succeeded), (12, true, RunPhase::Inconclusive), (1, false, RunPhase::Inconclusive)]
     {
@@ -267,5 +267,16 @@ fn fault_that_outage_delays_until_after_last_step_is_not_tested() {
         let outputs = serde_json::from_value(json!({"injectedAt": injected_at})).unwrap();
         world.finish_step(key, StepResult { outputs, had_outage: true, ..StepResult::succeeded() });
         assert_eq!(world.run_for(HOUR).phase, verdict, "{seconds} {is_confirmed}");
+    }
+}
+
+#[test]
+fn failed_stop_request_during_phase_counts_as_outage() {
+    let mut world = start_injection();
+    world.now += TimeDelta::seconds(2);
+    for (seconds_ago, expected) in [(1, true), (3, false)] {
+        let mut observations = world.observe();
+        observations.request_failed_at = Some(world.now - TimeDelta::seconds(seconds_ago));
+        assert_eq!(world.decide(&observations).status.current_section.unwrap().phases[0].had_outage, expected);
     }
 }

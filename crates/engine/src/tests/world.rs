@@ -273,6 +273,7 @@ impl World {
             since: self.restarted_at,
             outdated_steps: self.outdated_steps.clone(),
             interrupted_at: self.interrupted_at,
+            request_failed_at: None,
             spec_changed: self.started_with().is_some(),
             steps,
             uploads: UploadObservation {
