@@ -103,11 +103,15 @@ async fn fault_remains_until_target_of_removed_version_is_deleted() {
     widgets.run("upgrade", 1, json!([apply("upgrade", &widgets.crd("v2")), wait(&widgets.widget("v2"))])).await;
     let abort = Patch::Merge(json!({"spec": {"abort": true}}));
     injections(namespace).patch("fault", &PatchParams::default(), &abort).await.unwrap();
-    wait_for("the failure of the revert", || async {
-        let status = wait_until(namespace, "fault", InjectionPhase::Reverting).await.status?;
-        status.journal[0].message.contains("no longer serves").then_some(())
-    })
-    .await;
+    let wait_for_message = |expected: &'static str| {
+        wait_for("the failure of the revert", move || async move {
+            let status = wait_until(namespace, "fault", InjectionPhase::Reverting).await.status?;
+            status.journal[0].message.contains(expected).then_some(())
+        })
+    };
+    wait_for_message("no longer serves").await;
+    widgets.run("disable", 1, json!([apply("disable", &widgets.crd(""))])).await;
+    wait_for_message("serves no version").await;
     widgets.run("uninstall", 1, json!([delete("uninstall", &crd)])).await;
     let status = wait_until(namespace, "fault", InjectionPhase::Recovered).await.status.unwrap();
     assert_eq!(status.journal[0].state, EntryState::TargetDeleted);

@@ -6,7 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::APIGroup;
+use k8s_openapi::{
+    apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
+    apimachinery::pkg::apis::meta::v1::APIGroup,
+};
 use kube::{
     Api, Client, Resource,
     api::{ApiResource, DynamicObject, GroupVersionKind},
@@ -131,7 +134,10 @@ impl KindCache {
     /// an upgrade removes a version from their CRD.
     pub async fn get_in_any_version(&self, client: &Client, gvk: &GroupVersionKind) -> Result<Kind, ApiFailure> {
         match self.get(client, gvk).await {
-            Err(missing) if missing.is_not_found() => discover_any_version(client, gvk).await?.ok_or(missing),
+            Err(missing) if missing.is_not_found() => match discover_any_version(client, gvk).await? {
+                Some(kind) => Ok(kind),
+                None => check_crd_deleted(client, gvk).await.and(Err(missing)),
+            },
             result => result,
         }
     }
@@ -200,6 +206,24 @@ pub async fn discover_any_version(client: &Client, gvk: &GroupVersionKind) -> Re
         }
     }
     Ok(None)
+}
+
+/// Checks that the CRD of a missing kind was deleted. A CRD also counts as deleted if its plural name is irregular or if `client` has no
+/// permission to read it.
+///
+/// # Errors
+///
+/// Returns an error if the CRD still exists, because its objects then exist too. Also returns transient failures of the request.
+async fn check_crd_deleted(client: &Client, gvk: &GroupVersionKind) -> Result<(), ApiFailure> {
+    let name = format!("{}.{}", ApiResource::from_gvk(gvk).plural, gvk.group);
+    match Api::<CustomResourceDefinition>::all(client.clone()).get_metadata(&name).await.map_err(ApiFailure::from) {
+        Ok(crd) if crd.metadata.deletion_timestamp.is_none() => {
+            let message = format!("the API server serves no version of {name}; enable {} in the CRD", gvk.version);
+            Err(ApiFailure::definite(Class::Other, message))
+        }
+        Err(failure) if failure.class == Class::Transient => Err(failure),
+        _ => Ok(()),
+    }
 }
 
 /// Requests a kind. The discovery of kube would collect the subresources of each subresource, and a hostile server could return a list for
