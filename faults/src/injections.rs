@@ -123,6 +123,10 @@ pub fn injections(toxiproxy: &str, node: &str, at: &str) -> Vec<Injection> {
 /// Returns the spec of the run that creates injections.
 #[must_use]
 pub fn run() -> Value {
+    // If the response to the patch is late or lost, the operator can't prove that the fault was active before the last step finished.
+    // `onNoTarget` makes that proof optional. The step `faulty` still requires the fault.
+    let mut concurrent = patch_fault("concurrent", "10m");
+    concurrent["onNoTarget"] = json!("Skip");
     json!({
         "cycles": 1,
         "phases": [{"name": "work", "steps": [
@@ -130,6 +134,6 @@ pub fn run() -> Value {
             // Failures can delay the other injection. The phase must not end before its fault is active.
             {"name": "faulty", "wait": {"objectRef": map("concurrent"), "successCondition": "object.data.mode == 'bad'"}},
         ]}],
-        "injections": [{"name": "concurrent", "phase": "work", "template": patch_fault("concurrent", "10m")}],
+        "injections": [{"name": "concurrent", "phase": "work", "template": concurrent}],
     })
 }
