@@ -316,7 +316,7 @@ spec:
                       - message: cluster requires service
                         rule: '!has(self.cluster) || has(self.service)'
                     inject:
-                      description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`.
+                      description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
                       nullable: true
                       properties:
                         cluster:
@@ -669,7 +669,7 @@ spec:
                             - message: cluster requires service
                               rule: '!has(self.cluster) || has(self.service)'
                           inject:
-                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`.
+                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
                             nullable: true
                             properties:
                               cluster:
@@ -2649,7 +2649,7 @@ spec:
                             - message: cluster requires service
                               rule: '!has(self.cluster) || has(self.service)'
                           inject:
-                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`.
+                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
                             nullable: true
                             properties:
                               cluster:
@@ -3002,7 +3002,7 @@ spec:
                                   - message: cluster requires service
                                     rule: '!has(self.cluster) || has(self.service)'
                                 inject:
-                                  description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`.
+                                  description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
                                   nullable: true
                                   properties:
                                     cluster:
@@ -4260,7 +4260,7 @@ spec:
                       - message: cluster requires service
                         rule: '!has(self.cluster) || has(self.service)'
                     inject:
-                      description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`.
+                      description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
                       nullable: true
                       properties:
                         cluster:
@@ -4613,7 +4613,7 @@ spec:
                             - message: cluster requires service
                               rule: '!has(self.cluster) || has(self.service)'
                           inject:
-                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`.
+                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
                             nullable: true
                             properties:
                               cluster:

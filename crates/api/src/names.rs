@@ -205,6 +205,8 @@ pub mod reason {
         pub const NOT_RECOVERED: &str = "NotRecovered";
         /// The condition in `effect` never became true, so the fault has not tested the system. Its cycle is inconclusive.
         pub const NO_EFFECT: &str = "NoEffect";
+        /// The operator can't confirm that a background fault overlapped a foreground step, so the cycle has not tested the fault.
+        pub const NO_OVERLAP: &str = "NoOverlap";
         /// The limits of the administrator don't allow the injection.
         pub const DENIED_BY_POLICY: &str = "DeniedByPolicy";
         /// Another injection affects the same target, or another client has changed the object at the same time.

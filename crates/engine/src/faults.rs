@@ -1,6 +1,6 @@
 //! Influence of injected faults on the outcome of their section and on the verdict.
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 
 use soak_api::{
     names::reason,
@@ -91,26 +91,57 @@ fn find_overlapping<'a>(
 pub(super) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut SoakRunStatus) {
     let has_result = cycle.outcome != Some(Outcome::Inconclusive);
     for phase in &cycle.phases {
+        let Some(phase_plan) = plan.phases.iter().find(|it| it.name == phase.name) else { continue };
         for step in injections(plan, cycle.section, std::slice::from_ref(phase)).filter(|step| step.attempt > 0) {
             let is_tested = has_result
                 && step.outputs.contains_key("injectedAt")
                 && !had_no_effect(step)
-                && !may_have_missed_steps(plan, phase, step);
+                && describe_missed_steps(phase_plan, phase, step).is_none();
             let count = status.tested_faults.entry(format!("{}/{}", phase.name, step.name)).or_default();
             *count = count.saturating_add(is_tested.into());
         }
     }
 }
 
-/// Returns whether an outage may have delayed a background fault until the foreground steps had finished.
-fn may_have_missed_steps(plan: &Plan, phase: &PhaseStatus, fault: &StepStatus) -> bool {
-    let is_foreground =
-        |step: &StepStatus| plan.step(SectionKind::Cycle, &phase.name, &step.name).is_some_and(|it| !it.background);
-    let finished_at = phase.steps.iter().filter(|step| is_foreground(step)).filter_map(|step| step.finished_at).max();
-    let injected_at = fault.outputs.get("injectedAt").and_then(OutputValue::as_time);
-    // If the fault was first confirmed during the revert, it may have become active later than `injectedAt`.
-    let is_unconfirmed = fault.stop_requested_at.is_some() && !fault.has_started;
-    phase.had_outage && !is_foreground(fault) && finished_at.is_some() && (injected_at > finished_at || is_unconfirmed)
+/// Sets the reason `NoOverlap` on each successful `inject` step whose fault overlapped no foreground step of the finished phase.
+pub(super) fn report_missed_steps(plan: &PhasePlan, phase: &mut PhaseStatus) {
+    let messages: Vec<_> = phase.steps.iter().map(|step| describe_missed_steps(plan, phase, step)).collect();
+    for (step, message) in phase.steps.iter_mut().zip(messages) {
+        if let (StepState::Succeeded, Some(message)) = (step.state, message) {
+            (step.reason, step.message) = (reason::NO_OVERLAP.into(), message.into());
+        }
+    }
+}
+
+/// Returns a message if a background fault has no confirmed overlap with a foreground step. An irreversible fault, such as a killed pod,
+/// affects all later steps.
+fn describe_missed_steps(plan: &PhasePlan, phase: &PhaseStatus, fault: &StepStatus) -> Option<&'static str> {
+    let time = |name| fault.outputs.get(name).and_then(OutputValue::as_time);
+    let (injected_at, reverted_at) = (time("injectedAt")?, time("revertedAt"));
+    plan.steps.iter().find(|it| it.path == fault.name && it.background && matches!(it.action, Action::Inject(_)))?;
+    // An `assert` step only reads the results of other steps.
+    let steps = plan.steps.iter().zip(&phase.steps).filter(|(plan, _)| !plan.background && plan.assertions.is_empty());
+    // A phase with only background and `assert` steps needs no overlap, because monitors can still observe the fault.
+    steps.clone().next()?;
+    let periods = steps.filter_map(|(plan, step)| running_period(plan, step, phase));
+    let next_start = periods.filter(|(_, until)| injected_at <= *until).map(|(from, _)| from).min();
+    // A fault that the operator first confirmed during the revert may have become active later than `injectedAt`.
+    let is_unconfirmed = reverted_at.is_some() && fault.stop_requested_at.is_some() && !fault.has_started;
+    match next_start.filter(|_| !is_unconfirmed) {
+        None => Some("the other steps finished before the operator confirmed the fault"),
+        Some(from) => {
+            (reverted_at? < from).then_some("the fault ended before the next step ran; increase the fault's duration")
+        }
+    }
+}
+
+/// Returns the start and end times of a step, including its retries.
+fn running_period(plan: &StepPlan, step: &StepStatus, phase: &PhaseStatus) -> Option<(DateTime<Utc>, DateTime<Utc>)> {
+    // The status doesn't keep the times of all attempts, so a retried step counts as running from the start of its phase.
+    let is_retried = step.failed_attempts > u32::from(step.state == StepState::Failed);
+    let from = if is_retried { phase.started_at } else { step.running_at.or(step.started_at)? };
+    let has_whole_seconds = matches!(plan.action, Action::Pod(_) | Action::Job(_));
+    Some((from, step.finished_at? + TimeDelta::seconds(has_whole_seconds.into())))
 }
 
 /// Fault that no cycle has tested.

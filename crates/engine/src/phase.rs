@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
-    Context, clusters, monitor, objects, outages,
+    Context, clusters, faults, monitor, objects, outages,
     step::{self, StepInput},
 };
 use soak_api::{
@@ -554,6 +554,7 @@ fn finish(plan: &PhasePlan, phase: &mut PhaseStatus, outcome: Outcome, context: 
     for (step_plan, step) in plan.steps.iter().zip(&mut phase.steps) {
         step.tolerated = step.state == StepState::Failed && step_plan.continue_on_failure;
     }
+    faults::report_missed_steps(plan, phase);
     phase.outcome = Some(outcome);
     phase.finished_at = Some(context.now);
 }

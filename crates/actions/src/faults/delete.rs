@@ -142,12 +142,19 @@ pub(super) async fn check_deleted(ctx: &FaultContext<'_>, entry: &JournalEntry) 
         Err(failure) => Err(failure),
     };
     match found {
-        Ok(Some(object)) if uid(&object) == entry.target.uid && object.metadata.deletion_timestamp.is_none() => {
-            not_started("the injection ended before the object was deleted")
-        }
+        Ok(Some(object)) if uid(&object) == entry.target.uid => match deleted_at(&object) {
+            Some(at) => EntryObservation::Injected { at, message: String::new() },
+            None => not_started("the injection ended before the object was deleted"),
+        },
         Ok(_) => injected(String::new()),
         Err(failure) => EntryObservation::Retrying { message: failure.message },
     }
+}
+
+/// Returns the time at which the API server accepted the deletion of an object.
+fn deleted_at(object: &DynamicObject) -> Option<DateTime<Utc>> {
+    let deadline = object.metadata.deletion_timestamp.as_ref()?.0.as_second();
+    DateTime::from_timestamp(deadline.saturating_sub(object.metadata.deletion_grace_period_seconds.unwrap_or(0)), 0)
 }
 
 /// Reads an object whose deletion was accepted, and returns whether it has stopped.
@@ -236,5 +243,12 @@ mod tests {
         for stopped_object in [None, Some(object("Pod", "False")), Some(object("ConfigMap", "True"))] {
             assert!(matches!(evaluate_deletion("a", stopped_object.as_ref(), now), EntryObservation::Injected { .. }));
         }
+    }
+
+    #[test]
+    fn deletion_time_excludes_grace_period() {
+        let metadata = json!({"deletionTimestamp": "2027-01-15T08:00:39Z", "deletionGracePeriodSeconds": 30});
+        let pod = serde_json::from_value(json!({"metadata": metadata})).unwrap();
+        assert_eq!(deleted_at(&pod), "2027-01-15T08:00:09Z".parse().ok());
     }
 }

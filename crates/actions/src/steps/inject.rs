@@ -65,7 +65,7 @@ fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
     }
     if !status.phase.is_final() {
         let running = StepObservation::Running { since: status.injected_at, message: describe("", &status) };
-        return with_readiness(ctx, object, running);
+        return if ctx.stop_requested_at.is_some() { running } else { with_readiness(ctx, object, running) };
     }
     let expects_effect = status.injected_at.is_some() && object["spec"]["effect"].is_object();
     let mut result = match failure_reason(&status) {
@@ -113,11 +113,13 @@ fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue
     let ended_at =
         status.reverted_at.map(|at| status.journal.iter().filter_map(|it| it.reverted_at).max().unwrap_or(at));
     let active = status.injected_at.zip(ended_at).map(|(from, to)| (to - from).as_seconds_f64().max(0.0));
+    let was_lasting = active.is_some() && status.journal.iter().all(|entry| entry.revert.lasts());
     let text = |text: &str| (!text.is_empty()).then(|| OutputValue::Text(text.to_owned()));
     [
         ("fault", text(&status.fault)),
         ("targets", text(&status.target_summary)),
         ("injectedAt", time(status.injected_at)),
+        ("revertedAt", time(ended_at.filter(|_| was_lasting))),
         ("activeSeconds", active.map(OutputValue::Number)),
         (InjectStep::TIME_TO_RECOVER, status.time_to_recover_seconds.map(OutputValue::Number)),
     ]

@@ -210,6 +210,13 @@ pub enum RevertAction {
     Helper(HelperTask),
 }
 
+impl RevertAction {
+    /// Returns whether the fault lasts until it is reverted. A killed pod or a single signal has nothing to revert.
+    pub const fn lasts(&self) -> bool {
+        !matches!(self, Self::Nothing | Self::Helper(HelperTask { one_shot: true, .. }))
+    }
+}
+
 /// State of a fault on a target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum EntryState {

@@ -71,7 +71,8 @@ macro_rules! step_kinds {
             /// HTTP request that the operator sends.
             http "http" Http(HttpStep);
             /// Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`,
-            /// `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`.
+            /// `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also
+            /// returns `revertedAt`.
             inject "inject" Inject(InjectStep);
             /// Conditions to check once.
             assert "assert" Assert(AssertStep);

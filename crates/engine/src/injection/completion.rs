@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{InjectionMachine, ObjectEventType, REVERT_FAILURE_TIME, is_immediate, lasts};
+use super::{InjectionMachine, ObjectEventType, REVERT_FAILURE_TIME, is_immediate};
 use crate::set_condition;
 use soak_api::{
     ConditionStatus, FailureInjectionStatus, condition,
@@ -129,7 +129,7 @@ impl InjectionMachine<'_> {
     /// Returns whether the operator has reverted the fault on a target. A killed pod or a deleted target has nothing to revert.
     fn has_reverted(&self) -> bool {
         let is_reverted = |entry: &JournalEntry| match &entry.revert {
-            revert if !lasts(revert) => false,
+            revert if !revert.lasts() => false,
             // Restored fields have another state if another client had already restored them.
             RevertAction::Fields { .. } => true,
             // Another client can have ended the fault on only one of its targets.

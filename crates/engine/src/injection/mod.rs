@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::{Decision, clock_skew};
 use soak_api::{
     FailureInjection, FailureInjectionStatus,
-    failureinjection::{EntryState, HelperTask, InjectionPhase, JournalEntry, NoTargetPolicy, RevertAction},
+    failureinjection::{EntryState, InjectionPhase, JournalEntry, NoTargetPolicy, RevertAction},
     fault::Fault,
     names::{FINALIZER, event, reason},
     status::StepState,
@@ -548,7 +548,7 @@ impl InjectionMachine<'_> {
 
     /// Returns whether the fault lasts until it is reverted.
     fn is_ended_by_revert(&self) -> bool {
-        !self.status.journal.is_empty() && self.status.journal.iter().all(|entry| lasts(&entry.revert))
+        !self.status.journal.is_empty() && self.status.journal.iter().all(|entry| entry.revert.lasts())
     }
 
     /// Reverts the fault on all targets. An entry is final only after the operator has verified the state of its target.
@@ -570,7 +570,8 @@ impl InjectionMachine<'_> {
                     continue;
                 }
                 (RevertAction::Nothing, Some(EntryObservation::Injected { at, .. })) => {
-                    entry.injected_at.get_or_insert(*at);
+                    // The API server reports whole seconds, and its clock can be wrong.
+                    entry.injected_at = entry.injected_at.or(self.status.journaled_at.max(Some(now.min(*at))));
                     (EntryState::Reverted, "")
                 }
                 (_, Some(EntryObservation::NotInjected { message, .. })) => (EntryState::NotInjected, message.as_str()),
@@ -759,11 +760,6 @@ const fn is_immediate(revert: &RevertAction) -> bool {
 /// Returns whether a fault deletes its target.
 const fn deletes(revert: &RevertAction) -> bool {
     matches!(revert, RevertAction::Nothing | RevertAction::Restore { .. })
-}
-
-/// Returns whether a fault lasts until it is reverted. A killed pod or a single signal has nothing to revert.
-fn lasts(revert: &RevertAction) -> bool {
-    !matches!(revert, RevertAction::Nothing | RevertAction::Helper(HelperTask { one_shot: true, .. }))
 }
 
 /// Returns whether the result of a revert shows that the fault was active.

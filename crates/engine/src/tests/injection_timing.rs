@@ -254,7 +254,7 @@ fn status_shows_abort_while_operator_searches_for_injection() {
 }
 
 #[test]
-fn fault_delayed_past_last_step_by_outage_is_untested() {
+fn fault_delayed_past_last_step_is_untested() {
     for (seconds, is_confirmed, verdict) in
         [(1, true, RunPhase::Succeeded), (12, true, RunPhase::Inconclusive), (1, false, RunPhase::Inconclusive)]
     {
@@ -264,8 +264,8 @@ fn fault_delayed_past_last_step_by_outage_is_untested() {
             world.step_observations.insert(key.clone(), StepObservation::Running { since, message: String::new() });
             world.advance_seconds(delay);
         }
-        let outputs = serde_json::from_value(json!({"injectedAt": injected_at})).unwrap();
-        world.finish_step(key, StepResult { outputs, had_outage: true, ..StepResult::succeeded() });
+        let outputs = serde_json::from_value(json!({"injectedAt": injected_at, "revertedAt": world.now})).unwrap();
+        world.finish_step(key, StepResult { outputs, ..StepResult::succeeded() });
         assert_eq!(world.run_for(HOUR).phase, verdict, "{seconds} {is_confirmed}");
     }
 }
@@ -278,5 +278,28 @@ fn failed_stop_request_during_phase_counts_as_outage() {
         let mut observations = world.observe();
         observations.request_failed_at = Some(world.now - TimeDelta::seconds(seconds_ago));
         assert_eq!(world.decide(&observations).status.current_section.unwrap().phases[0].had_outage, expected);
+    }
+}
+
+#[test]
+fn fault_that_ends_before_next_step_is_untested() {
+    for (end, expected_reason, verdict) in
+        [("revertedAt", reason::NO_OVERLAP, RunPhase::Inconclusive), ("other", "", RunPhase::Succeeded)]
+    {
+        let sleep = |name| json!({"name": name, "sleep": {"duration": "9s"}});
+        let fault = json!({"name": "fault", "background": true, "readyCondition": "false", "inject": {"template": {}}});
+        let phases = json!([{"name": "work", "steps": [fault, sleep("a")]}, {"name": "end", "steps": [sleep("b")]}]);
+        let mut world = World::new(json!({"phases": phases}));
+        while world.started_steps.is_empty() {
+            let decision = world.next_decision();
+            world.perform_decision(decision, usize::MAX);
+        }
+        let outputs = serde_json::from_value(json!({"injectedAt": world.now, end: world.now})).unwrap();
+        world.now += TimeDelta::seconds(2);
+        world.finish_step(world.started_steps[0].0.clone(), StepResult { outputs, ..StepResult::succeeded() });
+        world.settle();
+        let section = world.advance_seconds(10).current_section.unwrap();
+        assert_eq!(section.phases[0].steps[0].reason, expected_reason);
+        assert_eq!(world.run_for(HOUR).phase, verdict);
     }
 }
