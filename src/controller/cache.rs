@@ -40,6 +40,9 @@ pub const BACKOFF: Backoff = Backoff { first: Duration::from_millis(500), longes
 /// Maximum delay between two checks of an operation that takes some time.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
+/// Maximum delay between two checks of a step that has no watch. The delay adds to the duration of the step.
+const STEP_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Time without failures after which the backoff of a task starts from the beginning.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_mins(2);
 /// Time without observations of a step attempt after which the operator sends a request for its state.
@@ -381,7 +384,11 @@ impl RunCache {
         let result = if attempt < inner.attempt { TaskResult::Done } else { result };
         inner.running_tasks.remove(task);
         inner.running_tasks.shrink_to_fit();
-        let longest = if matches!(result, TaskResult::Pending(_)) { MAX_CHECK_INTERVAL } else { BACKOFF.longest };
+        let longest = match result {
+            TaskResult::Pending(TaskOutput::Step(_)) => STEP_CHECK_INTERVAL,
+            TaskResult::Pending(_) => MAX_CHECK_INTERVAL,
+            _ => BACKOFF.longest,
+        };
         let (output, retry) = match result {
             TaskResult::Done => (None, false),
             TaskResult::Retry => (None, true),

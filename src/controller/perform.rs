@@ -266,7 +266,10 @@ async fn run_step_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, ke
     let is_unknown = handle.is_none()
         && !matches!(
             observation,
-            StepObservation::Finished(_) | StepObservation::Absent | StepObservation::ResultUnknown
+            StepObservation::Finished(_)
+                | StepObservation::Absent
+                | StepObservation::NotStarted
+                | StepObservation::ResultUnknown
         );
     if handle.is_none() && matches!(observation, StepObservation::Running { .. }) {
         return TaskResult::Pending(TaskOutput::Step(Box::new((key, observation, None))));

@@ -93,9 +93,12 @@ impl UnfinishedStep<'_> {
         self.status.state == StepState::Stopping || self.plan.timing.is_none() && !self.status.ready
     }
 
-    /// Returns whether the condition of a `wait` step is still false. The phase would then have waited even without the delay.
+    /// Returns whether a `wait` or `apply` step still waits for its object. The phase would then have waited even without the delay.
     fn waits_for_system(&self) -> bool {
-        matches!((&self.plan.action, self.observation), (Action::Wait(_), StepObservation::Running { .. }))
+        matches!(
+            (&self.plan.action, self.observation),
+            (Action::Wait(_) | Action::Apply(_), StepObservation::Running { .. })
+        )
     }
 
     /// Returns the time at which the operator began trying to start the step, or `None` if the API server has responded.

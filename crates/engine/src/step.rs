@@ -254,7 +254,9 @@ pub(super) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
             return context.request(Effect::ObserveStep(key));
         }
         StepObservation::Running { since, message } | StepObservation::NotReady { since, message } => {
-            step.ready |= plan.background && !is_unready && step.state == StepState::Active;
+            // A running `apply` step has not changed its object yet.
+            let is_ready = !is_unready && !matches!(plan.action, Action::Apply(_));
+            step.ready |= plan.background && is_ready && step.state == StepState::Active;
             // Without a time, the step may only be waiting for the API server.
             step.has_started |= since.is_some();
             // A step whose fault can't be reverted gets no result, but its record must show the fault.

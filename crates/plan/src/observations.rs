@@ -78,7 +78,7 @@ pub enum StepObservation {
     Searching,
     /// The attempt doesn't exist, and no request for it is in progress.
     Absent,
-    /// This process has sent no request for the attempt, because its stored intent was too old, and never will.
+    /// This process has sent no request for the attempt, and never will. One possible cause is that the attempt's stored intent was too old.
     NotStarted,
     /// The response to the request was lost, because the operator restarted or the connection broke. The request may have had an effect.
     ResultUnknown,

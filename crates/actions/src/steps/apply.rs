@@ -1,7 +1,5 @@
 //! `apply`: creates or changes an object with server-side apply.
 
-use std::time::Duration;
-
 use kube::{ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
@@ -18,21 +16,14 @@ use soak_api::{
     names::{label, reason},
     step::{ApplyStep, DeleteAfter, ResourceRef},
 };
-use soak_net::{
-    clock,
-    cluster::{
-        access::Permission,
-        error::{ApiFailure, Class},
-    },
+use soak_net::cluster::{
+    access::Permission,
+    error::{ApiFailure, Class},
 };
 use soak_plan::{
     StepKey,
     observations::{StepObservation, StepResult},
 };
-
-/// Number and interval of the checks in one call whether an object has been deleted.
-const DELETION_CHECKS: u32 = 10;
-const DELETION_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns a client for the object in a manifest, and the manifest with its expressions evaluated.
 pub(super) async fn prepare(
@@ -83,25 +74,12 @@ pub(super) fn add_metadata(
     }
 }
 
+/// Applies a manifest. A task reserves memory for one response only, so this function drops each response before the next request.
 async fn apply(ctx: &StepContext<'_>, step: &ApplyStep) -> Result<StartedStep, ObjectError> {
-    let (target, manifest) = prepare(ctx, &step.manifest, None).await?;
-    match apply_unless_deleted(ctx, step, &target, manifest).await? {
-        Some(started) => Ok(started),
-        None => Ok(wait_for_deletion(ctx, &target).await),
-    }
-}
-
-/// Applies a manifest. Returns `None` if the object is being deleted. A task reserves memory for one response only, so this function drops
-/// each response before the next request.
-async fn apply_unless_deleted(
-    ctx: &StepContext<'_>,
-    step: &ApplyStep,
-    target: &ObjectClient,
-    mut manifest: Value,
-) -> Result<Option<StartedStep>, ObjectError> {
+    let (target, mut manifest) = prepare(ctx, &step.manifest, None).await?;
     let before = target.get().await.map_err(ObjectError::Request)?;
-    if before.as_ref().is_some_and(is_being_deleted) {
-        return Ok(None);
+    if let Some(object) = before.as_ref().filter(|it| is_being_deleted(it)) {
+        return Ok(wait_for_deletion(&target, object));
     }
     if let Some(delete_after) = delete_after(before.as_ref(), &ctx.run.uid, step.delete_after) {
         add_metadata(&mut manifest, creation_labels(ctx, delete_after), vec![(label::CREATED_BY, ctx.run.uid.clone())]);
@@ -111,12 +89,12 @@ async fn apply_unless_deleted(
     drop(before);
     match target.patch(PatchKind::Apply { force: step.force }, None, &manifest, WriteMode::Normal).await {
         // Another client has just deleted the object.
-        Ok(object) if is_being_deleted(&object) => Ok(None),
+        Ok(object) if is_being_deleted(&object) => Ok(wait_for_deletion(&target, &object)),
         Ok(object) => {
             let object = serde_json::to_value(&object).unwrap_or_default();
-            Ok(Some(StartedStep::finished(outputs::finish_with(ctx, "object", object))))
+            Ok(StartedStep::finished(outputs::finish_with(ctx, "object", object)))
         }
-        Err(failure) => Ok(Some(handle_failure(target, &failure).await)),
+        Err(failure) => Ok(handle_failure(&target, &failure).await),
     }
 }
 
@@ -158,28 +136,13 @@ fn is_being_deleted(object: &DynamicObject) -> bool {
     object.metadata.deletion_timestamp.is_some()
 }
 
-/// Waits until an object is deleted, because changes to it would be lost. The attempt then starts again, so that the engine can first check
-/// whether the step may still run.
-async fn wait_for_deletion(ctx: &StepContext<'_>, target: &ObjectClient) -> StartedStep {
-    let mut finalizers = Vec::new();
-    for _ in 0..DELETION_CHECKS {
-        tokio::time::sleep(DELETION_CHECK_INTERVAL).await;
-        match target.get().await {
-            Ok(Some(object)) if is_being_deleted(&object) => {
-                finalizers = object.metadata.finalizers.unwrap_or_default();
-            }
-            Ok(_) => return StartedStep::without_handle(StepObservation::Absent),
-            Err(failure) => return retry_or_fail(&failure).await,
-        }
-    }
-    let next = clock::now() + DELETION_CHECK_INTERVAL * DELETION_CHECKS;
-    if next < ctx.started_at + ctx.step.timeout.as_chrono() {
-        return StartedStep::without_handle(StepObservation::Absent);
-    }
+/// Returns the state of a step whose object is being deleted. The step waits, because changes to the object would be lost.
+fn wait_for_deletion(target: &ObjectClient, object: &DynamicObject) -> StartedStep {
+    let finalizers = object.finalizers();
     let details =
         if finalizers.is_empty() { String::new() } else { format!(" (finalizers: {})", finalizers.join(", ")) };
     let message = format!("{} is still being deleted{details}, so it can't be applied", target.display_name());
-    StartedStep::finished(StepResult::transient(reason::TIMEOUT, message))
+    StartedStep::without_handle(StepObservation::Running { since: None, message })
 }
 
 /// Returns labels with the run that creates an object. They name the cycle only if the object is deleted with it, so that later cycles
@@ -217,6 +180,18 @@ impl StepKind for ApplyStep {
         }
     }
 
+    /// Checks whether the object is still being deleted. If not, the engine starts the attempt again.
+    async fn resume(&self, ctx: &StepContext<'_>) -> StartedStep {
+        let Ok((target, _)) = prepare(ctx, &self.manifest, None).await else {
+            return StartedStep::without_handle(StepObservation::ResultUnknown);
+        };
+        match target.get().await {
+            Ok(Some(object)) if is_being_deleted(&object) => wait_for_deletion(&target, &object),
+            Ok(_) => StartedStep::without_handle(StepObservation::NotStarted),
+            Err(_) => StartedStep::without_handle(StepObservation::ResultUnknown),
+        }
+    }
+
     fn object_ref(&self, ctx: &StepContext<'_>) -> Option<ResourceRef> {
         permissions::created_object_ref(ctx, self)
     }
@@ -240,7 +215,7 @@ impl StepKind for ApplyStep {
 mod tests {
     use super::*;
     use crate::steps::{
-        begin,
+        begin, resume,
         test_context::{config_map_discovery, with_step},
     };
 
@@ -263,18 +238,22 @@ mod tests {
         assert_eq!(delete_after(Some(&tracked), "mine", DeleteAfter::Never), Some(DeleteAfter::Run));
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn apply_fails_if_object_is_still_being_deleted_at_timeout() {
+    #[tokio::test]
+    async fn apply_waits_while_object_is_being_deleted() {
         let mut object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}});
-        let step = json!({"timeout": "1s", "apply": {"manifest": object}});
+        let step = json!({"apply": {"manifest": object}});
         object["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
         let serve = move |_: &str, path: &str| match path {
             "/api/v1" => Some(config_map_discovery()),
             "/api/v1/namespaces/n/configmaps/a" => Some(object.clone()),
             _ => None,
         };
-        let observation = with_step(step, serve, async |ctx| begin(ctx).await.observation).await;
-        let message = "ConfigMap n/a is still being deleted, so it can't be applied";
-        assert_eq!(observation, StepObservation::Finished(StepResult::transient(reason::TIMEOUT, message)));
+        let message = "ConfigMap n/a is still being deleted, so it can't be applied".into();
+        let waiting = StepObservation::Running { since: None, message };
+        let test = async |ctx: &StepContext<'_>| {
+            assert_eq!(begin(ctx).await.observation, waiting);
+            assert_eq!(resume(ctx).await.observation, waiting);
+        };
+        with_step(step, serve, test).await;
     }
 }
