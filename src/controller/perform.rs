@@ -43,6 +43,10 @@ const INTENT_TTL: Duration = Duration::from_secs(3);
 /// Maximum time for which a reconcile waits for its tasks. A task that takes longer requests the next reconcile.
 const WAIT_TIMEOUT: Duration = Duration::from_millis(100);
 
+/// Time within which the API server usually accepts a request to stop a step or delete an object. A longer delay counts as an outage.
+/// This time must be long enough for the operator to confirm that a resource kind doesn't exist.
+const USUAL_REQUEST_TIME: Duration = Duration::from_secs(7);
+
 /// Data that a task needs, with the version of the run that requested the effect.
 #[derive(Clone)]
 pub struct TaskContext {
@@ -198,17 +202,19 @@ async fn run_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, effect:
             let Some(context) = step_context(ctx, plan, status, &identity, &clusters, &key, &scope) else {
                 return TaskResult::Retry;
             };
-            match steps::stop(&context).await {
-                // The engine requests this again while the step is active. The backoff limits the number of requests.
-                Ok(()) => TaskResult::Retry,
+            let sent_at = Instant::now();
+            let had_outage = match steps::stop(&context).await {
+                Ok(()) => sent_at.elapsed() > USUAL_REQUEST_TIME,
                 Err(failure) => {
                     warn!(step = key.step, %failure, "failed to stop a step");
-                    if failure.class == Class::Transient {
-                        cache.record_failed_request();
-                    }
-                    TaskResult::Retry
+                    failure.class == Class::Transient
                 }
+            };
+            if had_outage {
+                cache.record_failed_request();
             }
+            // The engine repeats the stop request while the step is active. The backoff limits the number of requests.
+            TaskResult::Retry
         }
         Effect::StoreRecord => records::store_record(task_ctx).await,
         Effect::StoreRecordInConfigMap => records::store_record_in_config_map(task_ctx).await,
@@ -326,8 +332,10 @@ async fn run_task_without_plan(ctx: &ControllerContext, cache: &RunCache, run: &
 
 async fn delete_object(cluster: &Cluster, cache: &RunCache, run: &SoakRun, object: &TrackedObject) -> TaskResult {
     let Some(status) = &run.status else { return TaskResult::Retry };
+    let sent_at = Instant::now();
     let result = steps::delete_tracked_object(cluster, &run_identity(run), object, status).await;
-    if matches!(result, DeleteResult::Failed { .. }) {
+    let is_accepted = matches!(result, DeleteResult::Deleted | DeleteResult::Deleting { .. });
+    if matches!(result, DeleteResult::Failed { .. }) || is_accepted && sent_at.elapsed() > USUAL_REQUEST_TIME {
         cache.record_failed_request();
     }
     match result {
@@ -338,7 +346,7 @@ async fn delete_object(cluster: &Cluster, cache: &RunCache, run: &SoakRun, objec
             debug!(object = object_key(object), message, "object is being deleted");
             TaskResult::Pending(TaskOutput::ObjectNotDeleted(object_key(object), message))
         }
-        DeleteResult::Denied { message } | DeleteResult::Failed { message } => {
+        DeleteResult::Denied { message } | DeleteResult::Refused { message } | DeleteResult::Failed { message } => {
             warn!(object = object_key(object), message, "failed to delete an object; retrying");
             TaskResult::Pending(TaskOutput::ObjectNotDeleted(object_key(object), message))
         }

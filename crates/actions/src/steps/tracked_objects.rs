@@ -39,6 +39,8 @@ pub enum DeleteResult {
         /// Missing permission.
         message: String,
     },
+    /// The API server refused the request, for example because of an admission policy. Try again.
+    Refused { message: String },
     /// The API server failed. Try again.
     Failed { message: String },
 }
@@ -134,7 +136,8 @@ async fn check_namespace(cluster: &Cluster, target: &ObjectClient, failure: ApiF
 fn to_delete_result(failure: ApiFailure) -> DeleteResult {
     match failure.class {
         Class::Forbidden | Class::ImpersonationDenied => DeleteResult::Denied { message: failure.message },
-        _ => DeleteResult::Failed { message: failure.message },
+        Class::Transient => DeleteResult::Failed { message: failure.message },
+        _ => DeleteResult::Refused { message: failure.message },
     }
 }
 
@@ -158,5 +161,12 @@ mod tests {
             );
             assert_eq!(message.is_some(), is_kept, "{phase} {reason}");
         }
+    }
+
+    #[test]
+    fn admission_denial_does_not_count_as_api_server_failure() {
+        let result = |class| to_delete_result(ApiFailure::definite(class, "message"));
+        assert!(matches!(result(Class::AdmissionDenied), DeleteResult::Refused { .. }));
+        assert!(matches!(result(Class::Transient), DeleteResult::Failed { .. }));
     }
 }
