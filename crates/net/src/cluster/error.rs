@@ -155,7 +155,10 @@ fn classify_error(error: &kube::Error) -> ApiFailure {
 }
 
 fn classify_response(status: &Status) -> ApiFailure {
-    let text = &remove_object(explanation(status));
+    let text = &match explanation(status) {
+        message if message.trim().is_empty() => format!("the API server responded with status {}", status.code),
+        message => remove_object(message),
+    };
     let definite = |class| ApiFailure::definite(class, text.clone());
     // The API server reports a failed webhook as an internal error. It has not stored anything.
     if text.contains("failed calling webhook") || text.contains("failed to call webhook") {
@@ -392,5 +395,10 @@ mod tests {
             r#"Internal error occurred: failed calling webhook "w": context deadline exceeded"#,
         );
         assert_eq!((webhook.class, webhook.ambiguous), (Class::WebhookUnavailable, false));
+    }
+
+    #[test]
+    fn error_without_body_names_status_code() {
+        assert_eq!(status(429, "", "").message, "the API server responded with status 429");
     }
 }
