@@ -126,7 +126,7 @@ impl Checker<'_> {
     fn infer_select(&mut self, expr: &IdedExpr, select: &SelectExpr, depth: usize) -> Result<Type, ExprError> {
         if let Some(variable) = self.as_variable(&select.operand) {
             self.add_reference(variable, Some(&select.field), select.test);
-            return Ok(if select.test { Type::Bool } else { Type::Dyn });
+            return Ok(if select.test { Type::Bool } else { Type::for_fields(variable) });
         }
         if !select.test && qualified_name(expr).is_some_and(|name| functions::TYPE_NAMES.contains(&name.as_str())) {
             return Ok(Type::Type);
@@ -221,7 +221,7 @@ impl Checker<'_> {
         let result = if optional { Type::Optional } else { Type::Dyn };
         if let (Some(variable), Expr::Literal(LiteralValue::String(field))) = (self.as_variable(container), &key.expr) {
             self.add_reference(variable, Some(field.inner()), optional);
-            return Ok(result);
+            return Ok(if optional { result } else { Type::for_fields(variable) });
         }
         let type_ = self.infer(container, depth)?;
         let key_type = self.infer(key, depth)?;

@@ -25,7 +25,7 @@ use cel::{
 use super::{
     MAX_ALLOCATED_BYTES, MAX_COST,
     check::qualified_name,
-    environment::BOUNDED,
+    environment::{BOUNDED, REJECT_UNEQUAL_TYPE},
     explain::is_operator,
     functions::{self, FUNCTIONS, INTERNAL},
     types::Type,
@@ -366,6 +366,7 @@ fn wrap(expr: &mut IdedExpr, function: &str) {
     // A literal is small, but a loop can copy a string many times, and a number can be the length of a large list.
     let is_free = match expr.expr {
         Expr::Literal(LiteralValue::String(_) | LiteralValue::Bytes(_)) => function != CHARGE_COPY,
+        _ if function == REJECT_UNEQUAL_TYPE => false,
         Expr::Literal(LiteralValue::Double(_)) => function != CHARGE_KEY,
         Expr::Literal(_) => function != CHARGE_RANGE,
         _ => false,
@@ -472,12 +473,33 @@ fn rewrite_step(step: &mut IdedExpr, accumulator: &str) {
     }
 }
 
+/// Returns whether an expression evaluates to a parameter, a label, or a list of parameters or labels.
+fn is_string_field(expr: &IdedExpr) -> bool {
+    let container = match &expr.expr {
+        Expr::Select(select) if !select.test => Some(&*select.operand),
+        Expr::List(list) => return !list.elements.is_empty() && list.elements.iter().all(is_string_field),
+        Expr::Call(call) if LOOKUPS.contains(&call.func_name.as_str()) => call.args.first(),
+        Expr::Call(call) if ["orValue", "value", "split"].contains(&call.func_name.as_str()) => {
+            return call.target.as_deref().is_some_and(is_string_field);
+        }
+        _ => None,
+    };
+    container.is_some_and(|it| matches!(&it.expr, Expr::Ident(name) if Type::for_fields(name) == Type::String))
+}
+
 fn rewrite_call(expr: &mut IdedExpr, in_loop: bool) {
     let Expr::Call(call) = &mut expr.expr else { return };
     if let Some(target) = &mut call.target {
         rewrite(target, in_loop);
     }
-    call.args.iter_mut().for_each(|argument| rewrite(argument, in_loop));
+    let is_comparison = [operators::EQUALS, operators::NOT_EQUALS, operators::IN].contains(&call.func_name.as_str());
+    let compares_string = is_comparison && call.args.iter().any(is_string_field);
+    for argument in &mut call.args {
+        rewrite(argument, in_loop);
+        if compares_string {
+            wrap(argument, REJECT_UNEQUAL_TYPE);
+        }
+    }
     if let Some((_, bounded)) = BOUNDED.iter().find(|(name, _)| *name == call.func_name) {
         (*bounded).clone_into(&mut call.func_name);
     }

@@ -68,6 +68,11 @@ impl Type {
         if self == other { self } else { Dyn }
     }
 
+    /// Returns the type that all fields of a variable share, or `Dyn` if the type is unknown.
+    pub(super) fn for_fields(variable: &str) -> Type {
+        if matches!(variable, "params" | "labels") { String } else { Dyn }
+    }
+
     pub(super) fn from_literal(literal: &LiteralValue) -> Type {
         match literal {
             LiteralValue::Boolean(_) => Bool,
@@ -121,9 +126,13 @@ pub(super) fn infer_binary(operator: &str, left: Type, right: Type) -> Result<Ty
     };
     result.ok_or_else(|| {
         let hint = match (left, right) {
+            _ if operator == operators::IN => "",
             (String, other) | (other, String) if operator == operators::ADD && (other.is_number() || other == Bool) => {
                 "; write string(...) around the other value"
             }
+            (String, Int) | (Int, String) => "; write int(...) around the string",
+            (String, Double) | (Double, String) => "; write double(...) around the string",
+            (String, Bool) | (Bool, String) => "; write bool(...) around the string",
             (Int, Double) | (Double, Int) => "; write double(...) around the int",
             (Int, Uint) | (Uint, Int) => "; write int(...) around the uint",
             (Quantity, Quantity) => "; quantities have methods: a.isGreaterThan(b), a.isLessThan(b), a.add(b)",

@@ -84,7 +84,7 @@ fn evaluation_error_names_cause_and_fix() {
             &["`object.status` has no key `phse` (keys: conditions, phase, ratio)", "did you mean phase?"][..],
         ),
         ("object.spec.template.x == 1", &["`object.spec` has no key `template`", "has(object.spec.template)"]),
-        ("params['nope'] == 1", &["`params` has no key `nope`"]),
+        ("params['nope'] == ''", &["`params` has no key `nope`"]),
         ("steps['load'].outputs.p99 == 1", &["`steps[\"load\"].outputs` has no key `p99` (keys: p95, requests)"]),
         ("object._owner == 1", &["check it with has(object._owner) first"]),
         ("object.metadata.labels['a/b'] == 1", &["check it with `in` first"]),
@@ -233,4 +233,21 @@ fn cloned_scope_shares_unchanged_values() {
         std::ptr::eq(scope.get("object").unwrap(), other.get("object").unwrap()),
         "both scopes share unchanged values"
     );
+}
+
+#[test]
+fn comparison_of_parameter_with_number_is_error() {
+    for source in [
+        "object.spec.replicas == params.count",
+        "params['count'] != cycle.number",
+        "params.count in [1, 3]",
+        "cycle.number in [params.count]",
+        "params.?count.orValue('') == 3",
+        "cycle.number in params.count.split(',')",
+    ] {
+        let error = evaluate_condition(source).unwrap_err().to_string();
+        assert!(error.contains("write int(...) around the string"), "{error}");
+    }
+    assert_eq!(evaluate_condition("object.spec.replicas == int(params.count)"), Ok(true));
+    assert_eq!(evaluate_condition("object.spec.nothing == params.count"), Ok(false));
 }

@@ -15,7 +15,7 @@ use super::{Condition, ExprError, Expression, Scope, VariableNames};
 /// Returns the variables of a run.
 fn scope() -> Scope {
     Scope::new()
-        .with("params", json!({ "image": "registry.example/soak:1", "count": 3, "with-dash": "d" }))
+        .with("params", json!({ "image": "registry.example/soak:1", "count": "3", "with-dash": "d" }))
         .with("cycle", json!({ "number": 7, "startedAt": "2026-11-23T10:00:00Z" }))
         .with(
             "steps",

@@ -61,7 +61,7 @@ fn json_tree_renders_values_with_types() {
             json!({ "run-7": [1, true, null, "a"] }),
             "expression in a key",
         ),
-        (json!("${params.count}"), json!(3), "the whole value is a string"),
+        (json!("${int(params.count)}"), json!(3), "the whole value is a string"),
         (json!({ "a": "$${x}" }), json!({ "a": "${x}" }), "escaped expression"),
     ] {
         assert_eq!(render_json(&value, &scope()), Ok(expected), "{value}: {why}");
