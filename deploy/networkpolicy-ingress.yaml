@@ -5,7 +5,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: soak-operator-ingress
-  namespace: soak-system
+  namespace: "soak-system"
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator

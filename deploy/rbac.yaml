@@ -180,7 +180,7 @@ roleRef:
   kind: ClusterRole
   name: soak-operator
 subjects:
-  - {kind: ServiceAccount, name: soak-operator, namespace: soak-system}
+  - {kind: ServiceAccount, name: soak-operator, namespace: "soak-system"}
 
 
 ---
@@ -199,7 +199,7 @@ roleRef:
   kind: ClusterRole
   name: soak-operator-watch
 subjects:
-  - {kind: ServiceAccount, name: soak-operator, namespace: soak-system}
+  - {kind: ServiceAccount, name: soak-operator, namespace: "soak-system"}
 
 
 ---
@@ -209,7 +209,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: soak-operator
-  namespace: soak-system
+  namespace: "soak-system"
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
@@ -237,7 +237,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: soak-operator
-  namespace: soak-system
+  namespace: "soak-system"
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
@@ -248,6 +248,6 @@ roleRef:
   kind: Role
   name: soak-operator
 subjects:
-  - {kind: ServiceAccount, name: soak-operator, namespace: soak-system}
+  - {kind: ServiceAccount, name: soak-operator, namespace: "soak-system"}
 
 

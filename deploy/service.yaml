@@ -5,7 +5,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: soak-operator-metrics
-  namespace: soak-system
+  namespace: "soak-system"
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator

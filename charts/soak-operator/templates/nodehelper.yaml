@@ -9,7 +9,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
-  namespace: {{ $namespace }}
+  namespace: {{ $namespace | quote }}
   labels:
     {{- $labels | nindent 4 }}
 automountServiceAccountToken: false
@@ -19,7 +19,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}
-  namespace: {{ $namespace }}
+  namespace: {{ $namespace | quote }}
   labels:
     {{- $labels | nindent 4 }}
 rules:
@@ -32,7 +32,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}
-  namespace: {{ $namespace }}
+  namespace: {{ $namespace | quote }}
   labels:
     {{- $labels | nindent 4 }}
 roleRef:
@@ -40,14 +40,14 @@ roleRef:
   kind: Role
   name: {{ $name }}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $namespace }}}
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $namespace | quote }}}
 ---
 # The operator can act as this service account even if rbac.tenantNamespaces doesn't contain the namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $fullname }}-node-helper
-  namespace: {{ $namespace }}
+  namespace: {{ $namespace | quote }}
   labels:
     {{- $labels | nindent 4 }}
 rules:
@@ -60,7 +60,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $fullname }}-node-helper
-  namespace: {{ $namespace }}
+  namespace: {{ $namespace | quote }}
   labels:
     {{- $labels | nindent 4 }}
 roleRef:
@@ -68,6 +68,6 @@ roleRef:
   kind: Role
   name: {{ $fullname }}-node-helper
 subjects:
-  - {kind: ServiceAccount, name: {{ include "soak-operator.serviceAccountName" . }}, namespace: {{ .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "soak-operator.serviceAccountName" . }}, namespace: {{ .Release.Namespace | quote }}}
 {{- end }}
 {{- end }}

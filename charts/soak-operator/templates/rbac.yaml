@@ -4,7 +4,7 @@ kind: {{ if .namespace }}RoleBinding{{ else }}ClusterRoleBinding{{ end }}
 metadata:
   name: {{ .role }}
   {{- with .namespace }}
-  namespace: {{ . }}
+  namespace: {{ . | quote }}
   {{- end }}
   labels:
     {{- include "soak-operator.labels" .root | nindent 4 }}
@@ -13,12 +13,12 @@ roleRef:
   kind: ClusterRole
   name: {{ .role }}
 subjects:
-  - {kind: ServiceAccount, name: {{ include "soak-operator.serviceAccountName" .root }}, namespace: {{ .root.Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ include "soak-operator.serviceAccountName" .root }}, namespace: {{ .root.Release.Namespace | quote }}}
 {{- end }}
 {{- if .Values.rbac.create }}
 {{- $fullname := include "soak-operator.fullname" . }}
 {{- $labels := include "soak-operator.labels" . }}
-{{- $subject := printf "{kind: ServiceAccount, name: %s, namespace: %s}" (include "soak-operator.serviceAccountName" .) .Release.Namespace }}
+{{- $subject := printf "{kind: ServiceAccount, name: %s, namespace: %q}" (include "soak-operator.serviceAccountName" .) .Release.Namespace }}
 # Permissions in the whole cluster. They reveal only the existence and the labels of namespaces, and the definitions of
 # custom kinds.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -114,7 +114,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $fullname }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- $labels | nindent 4 }}
 rules:
@@ -136,7 +136,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $fullname }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- $labels | nindent 4 }}
 roleRef:
