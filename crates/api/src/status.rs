@@ -392,6 +392,9 @@ pub struct SoakRunStatus {
     /// Number of cycles that have tested each fault, by `PHASE/STEP`. A fault appears after its step has started for the first time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tested_faults: BTreeMap<String, u32>,
+    /// Number of cycles in which a step had the reason `NoOverlap`.
+    #[serde(default)]
+    pub cycles_without_overlap: u32,
     /// Whether the cleanup has finished, or the run has none.
     #[serde(default)]
     pub cleanup_completed: bool,
@@ -473,6 +476,7 @@ impl Default for SoakRunStatus {
             cleanup_failure: None,
             unreverted_injections: Vec::new(),
             tested_faults: BTreeMap::new(),
+            cycles_without_overlap: 0,
             cleanup_completed: false,
             tracked_objects: Vec::new(),
             recent_cycles: Vec::new(),

@@ -55,7 +55,7 @@ pub(super) fn explain(plan: &Plan, section: &SectionStatus, failure: &Failure) -
     let phase = section.phases.iter().find(|phase| phase.outcome == Some(Outcome::Failed))?;
     let failed = phase.steps.iter().filter(|step| step.state == StepState::Failed && !step.tolerated);
     let (from, until) = match failed.min_by_key(|step| step.failed_at()) {
-        Some(step) => (step.started_at?, step.finished_at?),
+        Some(step) => (step.running_at.or(step.started_at)?, step.finished_at?),
         None => (phase.started_at, phase.finished_at?),
     };
     // A `finally` phase can start at the time of the failure, but its faults can't be the cause.
@@ -90,6 +90,8 @@ fn find_overlapping<'a>(
 /// Counts the faults that a finished cycle has tested. An inconclusive cycle tests none, because the success rate ignores it.
 pub(super) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut SoakRunStatus) {
     let has_result = cycle.outcome != Some(Outcome::Inconclusive);
+    let has_missed = injections(plan, cycle.section, &cycle.phases).any(|step| step.reason == reason::NO_OVERLAP);
+    status.cycles_without_overlap = status.cycles_without_overlap.saturating_add(has_missed.into());
     for phase in &cycle.phases {
         let Some(phase_plan) = plan.phases.iter().find(|it| it.name == phase.name) else { continue };
         for step in injections(plan, cycle.section, std::slice::from_ref(phase)).filter(|step| step.attempt > 0) {
@@ -118,12 +120,16 @@ pub(super) fn report_missed_steps(plan: &PhasePlan, phase: &mut PhaseStatus) {
 fn describe_missed_steps(plan: &PhasePlan, phase: &PhaseStatus, fault: &StepStatus) -> Option<&'static str> {
     let time = |name| fault.outputs.get(name).and_then(OutputValue::as_time);
     let (injected_at, reverted_at) = (time("injectedAt")?, time("revertedAt"));
-    plan.steps.iter().find(|it| it.path == fault.name && it.background && matches!(it.action, Action::Inject(_)))?;
+    let is_fault = |it: &StepPlan| it.path == fault.name && it.background && matches!(it.action, Action::Inject(_));
+    let index = plan.steps.iter().position(is_fault)?;
     // An `assert` step only reads the results of other steps.
-    let steps = plan.steps.iter().zip(&phase.steps).filter(|(plan, _)| !plan.background && plan.assertions.is_empty());
+    let can_overlap = |step: &StepPlan| !step.background && step.assertions.is_empty();
     // A phase with only background and `assert` steps needs no overlap, because monitors can still observe the fault.
-    steps.clone().next()?;
-    let periods = steps.filter_map(|(plan, step)| running_period(plan, step, phase));
+    plan.steps.iter().find(|step| can_overlap(step))?;
+    let group = plan.groups.iter().find(|group| group.steps.contains(&index) && !group.independent);
+    let steps = plan.steps.iter().zip(&phase.steps).skip(group.map_or(0, |group| group.steps.start));
+    let periods =
+        steps.filter(|(plan, _)| can_overlap(plan)).filter_map(|(plan, step)| running_period(plan, step, phase));
     let next_start = periods.filter(|(_, until)| injected_at <= *until).map(|(from, _)| from).min();
     // A fault that the operator first confirmed during the revert may have become active later than `injectedAt`.
     let is_unconfirmed = reverted_at.is_some() && fault.stop_requested_at.is_some() && !fault.has_started;
@@ -139,7 +145,9 @@ fn describe_missed_steps(plan: &PhasePlan, phase: &PhaseStatus, fault: &StepStat
 fn running_period(plan: &StepPlan, step: &StepStatus, phase: &PhaseStatus) -> Option<(DateTime<Utc>, DateTime<Utc>)> {
     // The status doesn't keep the times of all attempts, so a retried step counts as running from the start of its phase.
     let is_retried = step.failed_attempts > u32::from(step.state == StepState::Failed);
-    let from = if is_retried { phase.started_at } else { step.running_at.or(step.started_at)? };
+    // During an outage, a request can reach its server long after the start of the step.
+    let sent_at = if phase.had_outage { step.finished_at } else { step.started_at };
+    let from = if is_retried { phase.started_at } else { step.running_at.or(sent_at)? };
     let has_whole_seconds = matches!(plan.action, Action::Pod(_) | Action::Job(_));
     Some((from, step.finished_at? + TimeDelta::seconds(has_whole_seconds.into())))
 }

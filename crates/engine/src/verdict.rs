@@ -74,6 +74,10 @@ pub(super) fn evaluate(plan: &Plan, status: &SoakRunStatus) -> (&'static str, St
         Some(gap) => (reason, format!("{message}; {}", gap.message)),
         None => (reason, message),
     };
+    let message = match (status.cycles_without_overlap, status.cycles.completed) {
+        (0, _) => message,
+        (missed, all) => format!("{message}; in {missed} of {all} cycles, a fault overlapped no step (NoOverlap)"),
+    };
     let untested = faults::find_untested(plan, status);
     let names = untested.iter().take(5).map(|fault| fault.name.as_str()).collect::<Vec<_>>().join(", ");
     let (reason, message) = match untested.first() {

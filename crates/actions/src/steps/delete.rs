@@ -39,13 +39,13 @@ fn is_replacement(ctx: &StepContext<'_>, object: &DynamicObject) -> bool {
 }
 
 /// Returns the observation of a step whose request has succeeded.
-fn deleting(ctx: &StepContext<'_>, message: String) -> StepObservation {
-    StepObservation::Running { since: Some(ctx.started_at), message }
+fn deleting(message: String) -> StepObservation {
+    StepObservation::Running { since: Some(clock::now()), message }
 }
 
-fn watch_deletion(ctx: &StepContext<'_>, lease: Option<Lease>, object: &DynamicObject) -> StartedStep {
+fn watch_deletion(lease: Option<Lease>, object: &DynamicObject) -> StartedStep {
     let handle = StepHandle { lease, uid: Some(uid(object).to_owned()), ..StepHandle::default() };
-    StartedStep::with_handle(deleting(ctx, "the object is being deleted".into()), handle)
+    StartedStep::with_handle(deleting("the object is being deleted".into()), handle)
 }
 
 /// Returns the result of a step if the API server doesn't serve the object's kind. The object can still exist in another API version.
@@ -97,7 +97,7 @@ impl StepKind for DeleteStep {
             Err(failure) => return retry_or_fail(&failure).await,
         };
         match target.delete_by_uid(uid(&object), None).await {
-            Ok(()) if self.wait => watch_deletion(ctx, lease, &object),
+            Ok(()) if self.wait => watch_deletion(lease, &object),
             Ok(()) => StartedStep::finished(StepResult::succeeded()),
             // The object may be deleted already. `begin` would report it as missing, so `resume` checks the result.
             Err(failure) if failure.ambiguous => StartedStep::without_handle(StepObservation::Unknown),
@@ -123,7 +123,7 @@ impl StepKind for DeleteStep {
                 }
                 match self.wait.then(|| ctx.watch(&target)).transpose() {
                     Ok(None) => StartedStep::finished(StepResult::succeeded()),
-                    Ok(lease) => watch_deletion(ctx, lease, &object),
+                    Ok(lease) => watch_deletion(lease, &object),
                     Err(failure) if failure.class == Class::Transient => {
                         StartedStep::without_handle(StepObservation::Unknown)
                     }
@@ -136,7 +136,7 @@ impl StepKind for DeleteStep {
         }
     }
 
-    fn observe(&self, ctx: &StepContext<'_>, handle: &StepHandle, _now: DateTime<Utc>) -> StepObservation {
+    fn observe(&self, _ctx: &StepContext<'_>, handle: &StepHandle, _now: DateTime<Utc>) -> StepObservation {
         let (Some(lease), Some(uid)) = (&handle.lease, &handle.uid) else { return StepObservation::Unknown };
         match watched_object(lease) {
             WatchedObject::Object(object) if object["metadata"]["uid"] == **uid => {
@@ -146,14 +146,11 @@ impl StepKind for DeleteStep {
                     .flatten()
                     .filter_map(Value::as_str)
                     .collect();
-                deleting(
-                    ctx,
-                    if finalizers.is_empty() {
-                        "the object is being deleted".to_owned()
-                    } else {
-                        format!("waiting for finalizers: {}", finalizers.join(", "))
-                    },
-                )
+                deleting(if finalizers.is_empty() {
+                    "the object is being deleted".to_owned()
+                } else {
+                    format!("waiting for finalizers: {}", finalizers.join(", "))
+                })
             }
             WatchedObject::Object(_) => StepObservation::Finished(StepResult::succeeded()),
             WatchedObject::Unavailable(observation) => observation,

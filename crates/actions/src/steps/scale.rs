@@ -14,7 +14,10 @@ use soak_api::{
     names::reason,
     step::{ResourceRef, ScaleStep},
 };
-use soak_net::cluster::{access::Permission, error::Class};
+use soak_net::{
+    clock,
+    cluster::{access::Permission, error::Class},
+};
 use soak_plan::observations::{StepObservation, StepResult};
 
 /// Evaluates the number of replicas, which can be a number or a string.
@@ -36,8 +39,8 @@ fn render_replicas(ctx: &StepContext<'_>, step: &ScaleStep) -> Result<i64, StepR
 }
 
 /// Returns the observation of a step whose request has succeeded.
-fn scaling(ctx: &StepContext<'_>, message: String) -> StepObservation {
-    StepObservation::Running { since: Some(ctx.started_at), message }
+fn scaling(message: String) -> StepObservation {
+    StepObservation::Running { since: Some(clock::now()), message }
 }
 
 impl StepKind for ScaleStep {
@@ -69,7 +72,7 @@ impl StepKind for ScaleStep {
             .await
         {
             Ok(_) if self.wait => StartedStep::with_handle(
-                scaling(ctx, format!("waiting for {replicas} replicas")),
+                scaling(format!("waiting for {replicas} replicas")),
                 StepHandle { lease, replicas: Some(replicas), ..StepHandle::default() },
             ),
             Ok(scale) => StartedStep::finished(outputs::finish_with(
@@ -106,7 +109,7 @@ impl StepKind for ScaleStep {
             )),
             WatchedObject::Object(object) => match describe_missing_replicas(&object, replicas) {
                 None => StepObservation::Finished(outputs::finish_with(ctx, "object", object)),
-                Some(message) => scaling(ctx, message),
+                Some(message) => scaling(message),
             },
             WatchedObject::Unavailable(observation) => observation,
         }

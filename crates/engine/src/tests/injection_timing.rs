@@ -1,7 +1,7 @@
 //! Tests of the cycles and times in which injections of a run start.
 
 use super::*;
-use soak_api::{Duration, status::OutputValue};
+use soak_api::{Duration, SoakRunStatus, status::OutputValue};
 use soak_plan::plan::InjectionTiming;
 
 #[test]
@@ -301,5 +301,35 @@ fn fault_that_ends_before_next_step_is_untested() {
         let section = world.advance_seconds(10).current_section.unwrap();
         assert_eq!(section.phases[0].steps[0].reason, expected_reason);
         assert_eq!(world.run_for(HOUR).phase, verdict);
+    }
+}
+
+/// Returns the final status of a run whose fault is active for one second. The second step takes `delay` seconds.
+fn run_with_brief_fault(steps: Value, delay: i64) -> SoakRunStatus {
+    let mut world = World::new(spec_with_steps(steps));
+    for index in 0..2 {
+        while world.started_steps.len() <= index {
+            let decision = world.next_decision();
+            world.perform_decision(decision, usize::MAX);
+        }
+        let outputs = json!({"injectedAt": world.now, "revertedAt": world.now + TimeDelta::seconds(1)});
+        let outputs = serde_json::from_value(outputs).unwrap();
+        if index > 0 {
+            world.now += TimeDelta::seconds(delay);
+        }
+        let result = StepResult { outputs, had_outage: delay > 5, ..StepResult::succeeded() };
+        world.finish_step(world.started_steps[index].0.clone(), result);
+    }
+    world.run_for(HOUR)
+}
+
+#[test]
+fn earlier_or_delayed_step_does_not_test_fault() {
+    let fault = json!({"name": "fault", "background": true, "inject": {"template": {}}});
+    let step = json!({"name": "a", "delete": {"objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}}});
+    assert_eq!(run_with_brief_fault(json!([fault, step]), 2).phase, RunPhase::Succeeded);
+    for status in [run_with_brief_fault(json!([step, fault]), 0), run_with_brief_fault(json!([fault, step]), 9)] {
+        assert_eq!(status.phase, RunPhase::Inconclusive);
+        assert!(status.message.contains("in 1 of 1 cycles, a fault overlapped no step"), "{}", status.message);
     }
 }
