@@ -422,8 +422,8 @@ async fn apply_waits_for_deletion_and_does_not_delete_existing_object() {
     });
     namespace.create_run("apply", spec).await;
     namespace
-        .wait_until("apply", "applied the object again", |run| {
-            step(run, "again").is_some_and(|it| it.started_at.is_some())
+        .wait_until("apply", "waited for the deletion", |run| {
+            step(run, "again").is_some_and(|it| it.message.contains("still being deleted"))
         })
         .await;
     let release = kube::api::Patch::Merge(json!({"metadata": {"finalizers": null}}));
@@ -533,5 +533,23 @@ async fn background_pods_get_stop_signal_and_grace_period() {
     namespace.create_run("stop", json!({"phases": [phase("work", steps)]})).await;
     let step = finished_steps(&namespace, "stop", RunPhase::Succeeded).await;
     assert_eq!(["killed", "terminated", "interrupted"].map(|name| step(name)["exitCode"].clone()), [137, 0, 130]);
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn named_resource_waits_for_slow_deletion_of_previous_object() {
+    let namespace = namespace().await;
+    let _operator = Operator::start(&namespace);
+    let metadata = json!({"name": "a", "finalizers": "${cycle.number == 1 ? ['soak.dev/test'] : []}"});
+    let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+    let step = json!({"name": "create", "resource": {"manifest": manifest, "successCondition": "true"}});
+    namespace.create_run("slow", json!({"cycles": 2, "phases": [{"name": "work", "steps": [step]}]})).await;
+    namespace
+        .wait_until("slow", "reported the deletion", |run| format!("{:?}", run.status).contains("still being deleted"))
+        .await;
+    let release = kube::api::Patch::Merge(json!({"metadata": {"finalizers": null}}));
+    maps(&namespace).patch("a", &kube::api::PatchParams::default(), &release).await.unwrap();
+    let status = namespace.wait_until_finished("slow").await.status.unwrap();
+    assert_eq!(status.cycles.succeeded, 2, "{}", status.message);
     namespace.delete().await;
 }

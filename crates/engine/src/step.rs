@@ -297,6 +297,8 @@ fn wait_for_acceptance(plan: &StepPlan, step: &mut StepStatus, reason: &str, mes
     step.state = StepState::Waiting;
     // The delay doubles, because it equals the time that the step has waited so far.
     let delay = (context.now - since).clamp(REJECTION_DELAY.0, REJECTION_DELAY.1);
+    // If an object with the same name exists, the minimum delay is enough, because the attempt has already waited for the deletion.
+    let delay = if reason == reason::ALREADY_EXISTS { REJECTION_DELAY.0 } else { delay };
     step.retry_at = Some((context.now + delay).min(since + plan.pending_timeout.as_chrono()));
 }
 

@@ -29,7 +29,7 @@ use soak_net::cluster::{
 use soak_plan::observations::{StepObservation, StepResult};
 
 /// Number and interval of the checks whether the object of an earlier attempt has been deleted.
-const DELETION_CHECKS: (u32, Duration) = (40, Duration::from_millis(500));
+const DELETION_CHECKS: (u32, Duration) = (20, Duration::from_millis(500));
 
 /// Returns a client for the attempt's object, and its manifest.
 pub(super) async fn manifest(ctx: &StepContext<'_>, step: &ResourceStep) -> Result<(ObjectClient, Value), ObjectError> {
@@ -58,24 +58,24 @@ pub(super) async fn manifest(ctx: &StepContext<'_>, step: &ResourceStep) -> Resu
     Ok((target, manifest))
 }
 
-/// Deletes the object of an earlier attempt that has the same name. Returns the result of the step if that object remains.
+/// Deletes the object of an earlier attempt that has the same name. Returns the state of the step if that object remains.
 async fn delete_previous_object(
     ctx: &StepContext<'_>,
     target: &ObjectClient,
-) -> Result<Option<StepResult>, ApiFailure> {
+) -> Result<Option<StepObservation>, ApiFailure> {
     const HINT: &str = "remove metadata.name, so that each attempt generates a name";
     for _ in 0..DELETION_CHECKS.0 {
         let previous = target.get().await?.filter(|object| object_owner(ctx, object) == ObjectOwner::ThisRun);
         let Some(object) = previous else { return Ok(None) };
         if !is_tracked(&object) {
             let message = format!("{} already exists and has `deleteAfter: Never`; {HINT}", target.display_name());
-            return Ok(Some(StepResult::failed(reason::ALREADY_EXISTS, message)));
+            return Ok(Some(StepObservation::Finished(StepResult::failed(reason::ALREADY_EXISTS, message))));
         }
         target.delete_by_uid(uid(&object), None).await?;
         tokio::time::sleep(DELETION_CHECKS.1).await;
     }
     let message = format!("{} of an earlier attempt is still being deleted; {HINT}", target.display_name());
-    Ok(Some(StepResult::transient(reason::ALREADY_EXISTS, message)))
+    Ok(Some(StepObservation::Rejected { reason: reason::ALREADY_EXISTS.into(), message }))
 }
 
 /// Returns the attempt's object from its watch, or the state of the step if the object can't be read.
@@ -117,7 +117,7 @@ impl StepKind for ResourceStep {
         if target.name != ctx.attempt_name() {
             match delete_previous_object(ctx, &target).await {
                 Ok(None) => {}
-                Ok(Some(result)) => return StartedStep::finished(result),
+                Ok(Some(observation)) => return StartedStep::without_handle(observation),
                 Err(failure) => return retry_or_fail(&failure).await,
             }
         }
