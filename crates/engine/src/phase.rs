@@ -500,8 +500,8 @@ fn find_blocker(phase: &PhaseStatus, context: &Context<'_>) -> Option<Blocker> {
     };
     let unfinished =
         phase.steps.iter().filter(|step| step.state.is_live() || is_waiting(step) && !step.state.is_final());
-    // A phase doesn't wait for a background step that is ready.
-    let (ready, awaited): (Vec<_>, Vec<_>) = unfinished.partition(|step| step.ready && step.state.is_live());
+    // After a background step is ready, the phase waits for that step only while stopping it.
+    let (ready, awaited): (Vec<_>, Vec<_>) = unfinished.partition(|step| step.ready && step.state == StepState::Active);
     let awaited = awaited.into_iter().map(|step| {
         find_late_result(step, context).unwrap_or_else(|| {
             let delay = phase.delayed_at.map(|_| "the operator could not start it".to_owned());
@@ -511,7 +511,9 @@ fn find_blocker(phase: &PhaseStatus, context: &Context<'_>) -> Option<Blocker> {
     let blocker = awaited
         .min_by_key(|blocker| blocker.is_outage)
         .or_else(|| phase.steps.iter().find_map(|it| find_late_result(it, context)));
-    blocker.or_else(|| Some(describe(ready.first()?, None))).or_else(|| {
+    // A phase can't end until the operator can read the state of the phase's background steps.
+    let ready = ready.into_iter().map(|step| describe(step, step::describe_unreachable_cluster(step, context)));
+    blocker.or_else(|| ready.min_by_key(|blocker| !blocker.is_outage)).or_else(|| {
         // The phase waits for its retry.
         let failure = phase.failure.as_ref()?;
         Some(Blocker { message: failure.message.clone(), is_outage: failure.reason == reason::CLUSTER_UNREACHABLE })

@@ -603,3 +603,24 @@ proptest! {
         prop_assert!(world.pods.is_empty());
     }
 }
+
+#[test]
+fn timeout_while_background_step_stops_on_unreachable_cluster_names_cluster() {
+    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "a"});
+    let wait = json!({"wait": {"cluster": "hub-b", "objectRef": object, "successCondition": "false"}});
+    for action in [json!({"inject": {"cluster": "hub-b", "template": {}}}), wait] {
+        let load = merge(json!({"name": "load", "background": true}), action);
+        let steps = json!([load, {"name": "rest", "sleep": {"duration": "5s"}}]);
+        let mut world = world_with_remote_pod(json!({"timeout": "20s", "steps": steps}), json!({}));
+        while world.started_steps.is_empty() {
+            let decision = world.next_decision();
+            world.perform_decision(decision, usize::MAX);
+        }
+        let active = StepObservation::Running { since: Some(world.now), message: String::new() };
+        world.step_observations.insert(world.started_steps[0].0.clone(), active);
+        world.advance_seconds(2);
+        world.clusters.insert("hub-b".into(), unreachable());
+        let reason = world.run_for(HOUR).recent_cycles.remove(0).reason;
+        assert!(reason.starts_with(reason::CLUSTER_UNREACHABLE), "{reason}");
+    }
+}
