@@ -31,7 +31,7 @@ use soak_plan::{
 };
 
 /// Delay before a step starts again because the API server did not respond.
-const RETRY_DELAY: Duration = Duration::from_secs(2);
+pub(super) const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Maximum length of a label value.
 const MAX_LABEL: usize = 63;
 

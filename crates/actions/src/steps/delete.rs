@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{
     StepKind,
-    context::{StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
+    context::{RETRY_DELAY, StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
     object::{ObjectError, WatchedObject, render_reference, watched_object},
     permissions::ObjectAccess,
 };
@@ -119,6 +119,7 @@ impl StepKind for DeleteStep {
         match target.get().await {
             Ok(Some(object)) if !is_replacement(ctx, &object) => {
                 if object.metadata.deletion_timestamp.is_none() {
+                    tokio::time::sleep(RETRY_DELAY).await;
                     return StartedStep::without_handle(StepObservation::Absent);
                 }
                 match self.wait.then(|| ctx.watch(&target)).transpose() {
