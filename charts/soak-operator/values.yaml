@@ -32,7 +32,7 @@ maxConcurrentReconciles: 8
 log:
   # Format of the log lines: json or text.
   format: json
-  # Minimum level of the log lines, or a list of target=level as in RUST_LOG.
+  # Minimum level of the log lines (error, warn, info, debug or trace), or a list of target=level as in RUST_LOG.
   level: info
 
 crds:

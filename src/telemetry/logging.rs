@@ -95,8 +95,9 @@ where
     // kube logs each response with a status of 500 or more as an error, even one from a monitored Service, and the body of each response that
     // it can't parse. Callers report failed requests.
     let quiet = if filter.contains("kube_client") { "" } else { ",kube_client::client=off" };
+    // The filter parses a misspelled level as a module name. Without a default level, such a typo would hide all errors.
     let directives = EnvFilter::builder()
-        .parse(format!("{filter}{quiet}"))
+        .parse(format!("error,{filter}{quiet}"))
         .map_err(|error| LoggingError::Filter(filter.to_owned(), error))?;
     let layer = match format {
         LogFormat::Json => JsonLayer { writer }.boxed(),
