@@ -46,7 +46,7 @@ rbac:
   # Whether to create the roles of the operator.
   create: true
   # Whether to create the roles soak-admin, soak-edit and soak-view, which extend the roles admin, edit and view of the
-  # cluster.
+  # cluster. Don't disable them while runs are active, because their service accounts can lose permissions.
   createAggregateRoles: true
   # Namespaces in which runs can execute steps. In these namespaces, the operator can act as any service account. Runs
   # in other namespaces fail with ImpersonationDenied. ["*"] stands for all namespaces and makes the operator as
@@ -119,7 +119,8 @@ nodeHelper:
   serviceAccountName: soak-node-helper
 
 # Whether the cluster's network plugin enforces NetworkPolicies: "true" or "false". If empty, `network` faults with a
-# NetworkPolicy report that their effect is not verified. With "false", the operator rejects them.
+# NetworkPolicy report that their effect is not verified. With "false", the operator rejects them. On the command
+# line, use --set-string.
 networkPolicyEnforced: ""
 
 metrics:
