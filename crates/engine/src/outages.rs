@@ -117,10 +117,6 @@ impl UnfinishedStep<'_> {
             // The injection exists, but its requests fail.
             (Action::Inject(_), StepObservation::Pending { .. }) => return status.started_at,
             _ if step::is_outdated(status, context) => true,
-            // A step that sets `metadata.name` first waits for the deletion of an earlier object with the same name.
-            (Action::Resource(it), _) if it.manifest["metadata"]["name"].is_string() && status.lost_attempts == 0 => {
-                false
-            }
             (_, observation) => matches!(observation, StepObservation::Unknown | StepObservation::Searching),
         };
         status.started_at.filter(|_| is_starting && status.running_at.is_none())

@@ -28,8 +28,9 @@ use soak_net::cluster::{
 };
 use soak_plan::observations::{StepObservation, StepResult};
 
-/// Number and interval of the checks whether the object of an earlier attempt has been deleted.
-const DELETION_CHECKS: (u32, Duration) = (20, Duration::from_millis(500));
+/// Number and interval of the checks for the deletion of an earlier attempt's object. The total time is short, because the engine
+/// treats a long wait as an outage. If the object still exists, the engine starts another attempt.
+const DELETION_CHECKS: (u32, Duration) = (4, Duration::from_millis(500));
 
 /// Returns a client for the attempt's object, and its manifest.
 pub(super) async fn manifest(ctx: &StepContext<'_>, step: &ResourceStep) -> Result<(ObjectClient, Value), ObjectError> {
@@ -58,7 +59,7 @@ pub(super) async fn manifest(ctx: &StepContext<'_>, step: &ResourceStep) -> Resu
     Ok((target, manifest))
 }
 
-/// Deletes the object of an earlier attempt that has the same name. Returns the state of the step if that object remains.
+/// Deletes the object of an earlier attempt that has the same name. Returns an observation of the step if that object still exists.
 async fn delete_previous_object(
     ctx: &StepContext<'_>,
     target: &ObjectClient,
