@@ -135,6 +135,9 @@ fn describe_missed_steps(plan: &PhasePlan, phase: &PhaseStatus, fault: &StepStat
     let is_unconfirmed = reverted_at.is_some() && fault.stop_requested_at.is_some() && !fault.has_started;
     match next_start.filter(|_| !is_unconfirmed) {
         None => Some("the other steps finished before the operator confirmed the fault"),
+        Some(from) if phase.had_outage => {
+            (reverted_at? < from).then_some("an outage may have delayed the next step until the fault had ended")
+        }
         Some(from) => {
             (reverted_at? < from).then_some("the fault ended before the next step ran; increase the fault's duration")
         }
