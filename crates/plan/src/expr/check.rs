@@ -55,6 +55,11 @@ impl Checker<'_> {
         }
         let depth = depth + 1;
         match &expr.expr {
+            Expr::Literal(LiteralValue::String(text)) if self.has_placeholder(text.inner()) => Err(self.type_error(
+                expr,
+                "`${...}` is not replaced inside an expression; write the variable without quotes and `${...}`"
+                    .to_owned(),
+            )),
             Expr::Literal(literal) => Ok(Type::from_literal(literal)),
             Expr::Ident(name) => self.infer_ident(expr, name),
             Expr::Select(select) => self.infer_select(expr, select, depth),
@@ -88,6 +93,12 @@ impl Checker<'_> {
             )),
             Expr::Unspecified => Err(self.type_error(expr, "the expression is incomplete".to_owned())),
         }
+    }
+
+    /// Returns whether a string contains a variable in `${...}`, such as `${params.name}`.
+    fn has_placeholder(&self, text: &str) -> bool {
+        let mut names = text.split("${").skip(1).filter_map(|rest| rest.split(['.', '[', '}']).next());
+        names.any(|name| self.variables.contains(name.rsplit('(').next().unwrap_or(name).trim()))
     }
 
     fn infer_ident(&mut self, expr: &IdedExpr, name: &str) -> Result<Type, ExprError> {

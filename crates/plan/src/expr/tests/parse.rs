@@ -50,6 +50,7 @@ fn invalid_syntax_is_rejected() {
         ("object.phase == 'x", "a string is not closed"),
         ("object.phase == \"x", "a string is not closed"),
         ("${ready(object)}", "write expressions without `${...}` here"),
+        ("object.name == 'a-${params.image}'", "is not replaced inside an expression"),
         ("true}", "has no opening `{`"),
         ("'äöü' == 1 2", "(column 12)"),
         ("1 2", "not valid CEL"),
