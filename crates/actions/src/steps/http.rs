@@ -100,7 +100,11 @@ fn build_request(mut rendered: Value, step: &HttpStep, namespace: &str) -> Resul
     }
     rendered["headers"].as_array_mut().into_iter().flatten().for_each(|header| coerce_all_to_strings(Some(header)));
     let text = |field: &str| rendered[field].as_str().map(str::to_owned);
-    let headers: Vec<Header> = serde_json::from_value(rendered["headers"].clone()).unwrap_or_default();
+    let headers: Vec<Header> =
+        serde_json::from_value(rendered["headers"].clone()).map_err(|error| format!("headers: {error}"))?;
+    if step.body.is_some() && rendered["body"].is_null() {
+        return Err("body: the expression must not return null".into());
+    }
     let method = step.method.as_deref();
     if step.service.is_some() {
         let body = text("body");
@@ -225,5 +229,14 @@ mod tests {
         let (reason, message) = failure(run(http, json!({"code": 503, "error": "overloaded"})).await.0);
         assert_eq!(reason, reason::UNEXPECTED_RESPONSE);
         assert!(message.starts_with("status 503: "), "{message}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn null_body_or_header_is_rejected() {
+        for (field, value) in [("body", json!("${null}")), ("headers", json!([{"name": "a", "value": "${null}"}]))] {
+            let http = json!({"service": {"name": "shop", "port": 80}, "method": "POST", field: value});
+            let (_, message) = failure(run(http, json!({})).await.0);
+            assert!(message.contains(&format!(".http.{field}: ")), "{message}");
+        }
     }
 }

@@ -55,7 +55,8 @@ async fn list(step: &ListStep, ctx: &StepContext<'_>) -> Result<(Vec<String>, us
     if !is_path_segment(&namespace) {
         return Err(invalid(format!("`{namespace}` is not a valid namespace")));
     }
-    let selector = ctx.render(&json!(step.selector)).map_err(ObjectError::Invalid)?;
+    let mut selector = ctx.render(&json!(step.selector)).map_err(ObjectError::Invalid)?;
+    super::manifest::coerce_all_to_strings(selector.get_mut("matchLabels"));
     let selector = serde_json::from_value(selector).map_err(|error| invalid(format!("selector: {error}")))?;
     let selector = selector::parse(&selector).map_err(|problem| invalid(format!("selector: {problem}")))?;
     let client = ctx.client().map_err(ObjectError::Request)?;

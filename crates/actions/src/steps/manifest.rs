@@ -13,10 +13,10 @@ pub(super) fn as_object(value: &mut Value) -> &mut Map<String, Value> {
     }
 }
 
-/// Converts a number or boolean to a string. An expression such as `"${cycle.number}"` returns a number, even where Kubernetes requires a
+/// Converts a value other than null to a string. An expression such as `"${cycle.number}"` returns a number, even where Kubernetes requires a
 /// string.
 pub(super) fn coerce_to_string(value: &mut Value) {
-    if matches!(value, Value::Number(_) | Value::Bool(_)) {
+    if !matches!(value, Value::String(_) | Value::Null) {
         *value = Value::String(value.to_string());
     }
 }
@@ -119,5 +119,12 @@ mod tests {
         let mut patch = json!({"spec": {"replicas": 3, "template": {"metadata": {"annotations": {"cycle": 3}}}}});
         coerce_manifest("StatefulSet", &mut patch);
         assert_eq!(patch, json!({"spec": {"replicas": 3, "template": {"metadata": {"annotations": {"cycle": "3"}}}}}));
+    }
+
+    #[test]
+    fn maps_and_lists_become_json_strings() {
+        let mut values = json!([{"a": 1}, [2]]);
+        coerce_all_to_strings(Some(&mut values));
+        assert_eq!(values, json!([r#"{"a":1}"#, "[2]"]));
     }
 }
