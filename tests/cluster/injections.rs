@@ -1022,3 +1022,31 @@ async fn recovery_waits_for_finalizer_of_deleted_target() {
     assert!(status.message.contains("has not stopped yet"), "{}", status.message);
     namespace.apply(map(&[])).await;
 }
+
+#[tokio::test]
+async fn revert_restores_node_ports_of_service() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    let rules = json!([{"apiGroups": [""], "resources": ["services"], "verbs": ["get", "list", "patch"]}]);
+    namespace.allow("services", rules).await;
+    let services: Api<k8s_openapi::api::core::v1::Service> = Api::namespaced(namespace.client.clone(), &namespace.name);
+    for (name, patch) in [
+        ("ports", json!({"ports": [{"port": 80, "targetPort": 9999}]})),
+        ("policy", json!({"externalTrafficPolicy": "Local"})),
+    ] {
+        let spec = json!({"type": "LoadBalancer", "ports": [{"name": "http", "port": 80}]});
+        namespace.apply(json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec})).await;
+        let before = services.get(name).await.unwrap().spec;
+        let target = json!({"apiVersion": "v1", "kind": "Service", "name": name});
+        inject(
+            &namespace,
+            name,
+            json!({"target": target, "patch": {"type": "Merge", "patch": {"spec": patch}}, "duration": "2s"}),
+        )
+        .await;
+        let status = wait_until(&namespace, name, InjectionPhase::Recovered).await.status.unwrap();
+        assert_eq!(status.message, "The fault has ended");
+        assert_eq!(services.get(name).await.unwrap().spec, before);
+    }
+    namespace.delete().await;
+}

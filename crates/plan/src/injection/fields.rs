@@ -129,10 +129,19 @@ fn without_placeholder_ports<'a>(patch: &Value, before: &Value, after: &'a Value
     collect_values(patch, "", &mut known);
     collect_values(&before["spec"]["ports"], "", &mut known);
     // A JSON patch has the number in its field `value`.
-    let is_known = |port: &Value| ["nodePort", "value"].iter().any(|name| known.contains(&(name, port.to_string())));
+    let is_known = |port: &Value| {
+        ["nodePort", "healthCheckNodePort", "value"].iter().any(|name| known.contains(&(name, port.to_string())))
+    };
     let ports = after.pointer_mut("/spec/ports").and_then(Value::as_array_mut).into_iter().flatten();
     for port in ports.filter_map(Value::as_object_mut) {
         port.retain(|name, value| name != "nodePort" || is_known(value));
+    }
+    let health_port = &after["spec"]["healthCheckNodePort"];
+    if *health_port != before["spec"]["healthCheckNodePort"]
+        && !is_known(health_port)
+        && let Some(spec) = after["spec"].as_object_mut()
+    {
+        spec.remove("healthCheckNodePort");
     }
     Cow::Owned(after)
 }

@@ -46,6 +46,13 @@ pub(super) fn revert_value(
         (Some(Value::Object(before)), Some(Value::Object(after)), Some(Value::Object(now))) => {
             let names: BTreeSet<&String> = before.keys().chain(after.keys()).chain(now.keys()).collect();
             let revert = |name: &String| {
+                // If a fault removes the node port of a Service, the API server allocates another one.
+                if name == "nodePort"
+                    && !after.contains_key(name)
+                    && let Some(port) = before.get(name)
+                {
+                    return Some((name.clone(), port.clone()));
+                }
                 Some((name.clone(), revert_field(name, before.get(name), after.get(name), now.get(name), overwritten)?))
             };
             Some(Value::Object(names.into_iter().filter_map(revert).collect()))
