@@ -138,7 +138,7 @@ pub struct CachedObservations {
     pub deleted_objects: Vec<String>,
     /// Reasons why other tracked objects still exist.
     pub deletion_problems: BTreeMap<String, String>,
-    /// Time of the latest failed request to stop a step or to delete a tracked object.
+    /// Time of the latest failed or slow request to stop a step or to delete a tracked object.
     pub request_failed_at: Option<DateTime<Utc>>,
     /// IDs of the notifications that the receiver has accepted or rejected.
     pub settled_notifications: Vec<String>,
@@ -208,7 +208,7 @@ impl RunCache {
         }
     }
 
-    /// Records the time of a failed request to stop a step or to delete a tracked object.
+    /// Records the time of a failed or slow request to stop a step or to delete a tracked object.
     pub fn record_failed_request(&self) {
         self.inner.lock().request_failed_at = Some(clock::now());
     }

@@ -78,7 +78,8 @@ pub enum StepObservation {
     Searching,
     /// The attempt doesn't exist, and no request for it is in progress.
     Absent,
-    /// This process has sent no request for the attempt, and never will. One possible cause is that the attempt's stored intent was too old.
+    /// The attempt must start again, although no request has failed. Either its stored intent was too old, so that this process sent no
+    /// request, or an `apply` step can continue after a deletion or a restart.
     NotStarted,
     /// The response to the request was lost, because the operator restarted or the connection broke. The request may have had an effect.
     ResultUnknown,
@@ -208,7 +209,7 @@ pub struct Observations {
     pub since: Option<DateTime<Utc>>,
     /// Latest time at which the operator could not watch its cluster.
     pub interrupted_at: Option<DateTime<Utc>>,
-    /// Time of the latest failed request to stop a step or to delete a tracked object.
+    /// Time of the latest failed or slow request to stop a step or to delete a tracked object.
     pub request_failed_at: Option<DateTime<Utc>>,
     /// Whether the spec was changed since the run attempt started. The plan is still that of the attempt, unless it is lost.
     pub spec_changed: bool,
