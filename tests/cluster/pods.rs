@@ -234,3 +234,29 @@ async fn large_log_keeps_last_lines_and_uses_little_memory() {
     assert!(peak < 200 * 1_024, "the operator used {peak} kB");
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn pods_of_deleted_workload_do_not_outlast_deletion() {
+    let namespace = Namespace::create("pods").await;
+    let _operator = Operator::start(&namespace);
+    namespace
+        .allow("db", json!([{"apiGroups": ["", "apps"], "resources": ["pods", "statefulsets"], "verbs": ["*"]}]))
+        .await;
+    let selector = json!({"matchLabels": {"app": "db"}});
+    let container = json!({"name": "db", "image": script("")["image"], "command": ["sleep", "600"]});
+    let template = json!({"metadata": {"labels": {"app": "db"}}, "spec": {"terminationGracePeriodSeconds": 3, "containers": [container]}});
+    let manifest = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "db"}, "spec": {"selector": selector, "template": template}});
+    let create = json!({"name": "create", "resource": {"manifest": manifest, "successCondition": "ready(object)", "deleteAfter": "Phase"}});
+    let delete = json!({"name": "delete", "delete": {"objectRef": {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db"}}});
+    let expression = "steps.pods.outputs.count + steps.pods.outputs.terminating == 0";
+    let check = json!({"name": "check", "steps": [
+        {"name": "pods", "list": {"apiVersion": "v1", "kind": "Pod", "selector": selector}},
+        {"name": "none", "assert": {"conditions": [{"expression": expression}]}},
+    ]});
+    for (name, steps) in [("tracked", json!([create])), ("deleted", json!([create, delete]))] {
+        namespace.create_run(name, json!({"phases": [{"name": "work", "steps": steps}, check]})).await;
+        let status = namespace.wait_until_finished(name).await.status.unwrap();
+        assert_eq!(status.phase, RunPhase::Succeeded, "{name}: {}", status.message);
+    }
+    namespace.delete().await;
+}

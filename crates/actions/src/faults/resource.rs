@@ -1,9 +1,6 @@
 //! `resource`: creates an object, such as a NetworkPolicy, a pod, or a custom resource of a chaos tool.
 
-use kube::{
-    Resource, ResourceExt,
-    api::{DeleteParams, DynamicObject},
-};
+use kube::{Resource, ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
 use super::{
@@ -295,10 +292,8 @@ pub(super) async fn revert(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
         Ok(Some(object)) => {
             let meta = object.meta();
             // The fault of a workload lasts until its pods have terminated.
-            let has_pods = ["apps", "batch"].contains(&target.kind.resource.group.as_str());
-            let parameters = if has_pods { DeleteParams::foreground() } else { DeleteParams::background() };
             if meta.deletion_timestamp.is_none()
-                && let Err(failure) = target.delete_with(uid(&object), parameters).await
+                && let Err(failure) = target.delete_with_pods(uid(&object)).await
             {
                 return revert_failure(ctx, &fault_object.object, &failure).await;
             }

@@ -20,6 +20,7 @@ use soak_net::{
         access::Permission,
         error::{ApiFailure, Class},
         kinds::{discover_any_version, group_version_kind, may_be_custom, uid},
+        object::describe_deletion,
         pod_summary::convert_time,
         watches::Lease,
     },
@@ -96,7 +97,9 @@ impl StepKind for DeleteStep {
             Ok(lease) => lease,
             Err(failure) => return retry_or_fail(&failure).await,
         };
-        match target.delete_by_uid(uid(&object), None).await {
+        let uid = uid(&object);
+        let result = if self.wait { target.delete_with_pods(uid).await } else { target.delete_by_uid(uid, None).await };
+        match result {
             Ok(()) if self.wait => watch_deletion(lease, &object),
             Ok(()) => StartedStep::finished(StepResult::succeeded()),
             // The object may be deleted already. `begin` would report it as missing, so `resume` checks the result.
@@ -147,11 +150,7 @@ impl StepKind for DeleteStep {
                     .flatten()
                     .filter_map(Value::as_str)
                     .collect();
-                deleting(if finalizers.is_empty() {
-                    "the object is being deleted".to_owned()
-                } else {
-                    format!("waiting for finalizers: {}", finalizers.join(", "))
-                })
+                deleting(describe_deletion(&finalizers))
             }
             WatchedObject::Object(_) => StepObservation::Finished(StepResult::succeeded()),
             WatchedObject::Unavailable(observation) => observation,

@@ -72,7 +72,9 @@ async fn delete_previous_object(
             let message = format!("{} already exists and has `deleteAfter: Never`; {HINT}", target.display_name());
             return Ok(Some(StepObservation::Finished(StepResult::failed(reason::ALREADY_EXISTS, message))));
         }
-        target.delete_by_uid(uid(&object), None).await?;
+        if object.metadata.deletion_timestamp.is_none() {
+            target.delete_with_pods(uid(&object)).await?;
+        }
         tokio::time::sleep(DELETION_CHECKS.1).await;
     }
     let message = format!("{} of an earlier attempt is still being deleted; {HINT}", target.display_name());
@@ -202,7 +204,7 @@ impl StepKind for ResourceStep {
                 if object_owner(ctx, &object) == ObjectOwner::ThisAttempt
                     && object.metadata.deletion_timestamp.is_none() =>
             {
-                target.delete_by_uid(uid(&object), None).await
+                target.delete_with_pods(uid(&object)).await
             }
             _ => Ok(()),
         }

@@ -16,6 +16,7 @@ use soak_net::cluster::{
     Cluster,
     error::{ApiFailure, Class},
     kinds::{group_version_kind, uid},
+    object::describe_deletion,
 };
 use soak_plan::is_newer_than_status;
 
@@ -45,8 +46,7 @@ pub enum DeleteResult {
     Failed { message: String },
 }
 
-/// Deletes an object with the run's service account, if this run created it not later than in the cycle of `status`. Its dependents are
-/// deleted in the background.
+/// Deletes an object with the run's service account, if this run created it not later than in the cycle of `status`.
 pub async fn delete_tracked_object(
     cluster: &Cluster,
     run: &RunIdentity,
@@ -91,15 +91,10 @@ pub async fn delete_tracked_object(
         return DeleteResult::Deleting { message };
     }
     if meta.deletion_timestamp.is_some() {
-        let finalizers = meta.finalizers.as_deref().unwrap_or_default();
-        let message = if finalizers.is_empty() {
-            "the object is being deleted".to_owned()
-        } else {
-            format!("waiting for finalizers: {}", finalizers.join(", "))
-        };
+        let message = describe_deletion(meta.finalizers.as_deref().unwrap_or_default());
         return DeleteResult::Deleting { message };
     }
-    match target.delete_by_uid(uid(&object), None).await {
+    match target.delete_with_pods(uid(&object)).await {
         // Most objects are deleted at once.
         Ok(()) => match target.get().await {
             Ok(None) => DeleteResult::Deleted,

@@ -1,6 +1,6 @@
 //! Access to one object in a cluster.
 
-use std::sync::Arc;
+use std::{borrow::Borrow, sync::Arc};
 
 use http::{Method, Request};
 use kube::{
@@ -118,8 +118,16 @@ impl ObjectClient {
         self.delete_with(uid, DeleteParams { grace_period_seconds: grace_seconds, ..DeleteParams::background() }).await
     }
 
-    /// Deletes the object like [`Self::delete_by_uid`], but with other parameters.
-    pub async fn delete_with(&self, uid: &str, params: DeleteParams) -> Result<(), ApiFailure> {
+    /// Deletes the object like [`Self::delete_by_uid`], but a workload remains until its pods are deleted. Other kinds don't wait for
+    /// their dependents, because a custom controller can keep recreating them.
+    pub async fn delete_with_pods(&self, uid: &str) -> Result<(), ApiFailure> {
+        let resource = &self.kind.resource;
+        let has_pods =
+            matches!((&*resource.group, &*resource.kind), ("apps" | "batch", _) | ("", "ReplicationController"));
+        self.delete_with(uid, if has_pods { DeleteParams::foreground() } else { DeleteParams::background() }).await
+    }
+
+    async fn delete_with(&self, uid: &str, params: DeleteParams) -> Result<(), ApiFailure> {
         let params = params.preconditions(Preconditions { uid: Some(uid.to_owned()), resource_version: None });
         let api = self.api();
         match retry_until_confirmed(Class::Forbidden, || async {
@@ -173,6 +181,15 @@ impl ObjectClient {
             None => {}
         }
         Ok(object)
+    }
+}
+
+/// Returns why an object that is being deleted still exists.
+pub fn describe_deletion(finalizers: &[impl Borrow<str>]) -> String {
+    match finalizers.join(", ").as_str() {
+        "" => "the object is being deleted".into(),
+        "foregroundDeletion" => "waiting until the object's dependents, such as pods, are deleted".into(),
+        names => format!("waiting for finalizers: {names}"),
     }
 }
 
