@@ -108,7 +108,7 @@ impl Checker<'_> {
         let name = name.trim_start_matches('.');
         if self.variables.contains(name) {
             self.add_reference(name, None, false);
-            return Ok(Type::Dyn);
+            return Ok(if name == "item" { Type::String } else { Type::Dyn });
         }
         if functions::TYPE_NAMES.contains(&name) {
             return Ok(Type::Type);
@@ -211,8 +211,18 @@ impl Checker<'_> {
                 self.infer_index(&call.func_name, container, key, depth)
             }
             (name, [left, right]) if super::explain::is_operator(name) => {
-                let (left, right) = (self.infer(left, depth)?, self.infer(right, depth)?);
-                infer_binary(name, left, right).map_err(|problem| self.type_error(expr, problem))
+                let types = (self.infer(left, depth)?, self.infer(right, depth)?);
+                let is_truncated = match types {
+                    (Type::Int | Type::Dyn, Type::Double) => has_division(left),
+                    (Type::Double, Type::Int | Type::Dyn) => has_division(right),
+                    _ => false,
+                };
+                if is_truncated {
+                    let problem =
+                        "`/` drops the remainder if both numbers are whole; write double(...) around the first number";
+                    return Err(self.type_error(expr, problem.to_owned()));
+                }
+                infer_binary(name, types.0, types.1).map_err(|problem| self.type_error(expr, problem))
             }
             (name, _) => match functions::find_global(name) {
                 Some(function) => self.infer_function(expr, call, function, depth),
@@ -401,5 +411,15 @@ pub(super) fn qualified_name(expr: &IdedExpr) -> Option<String> {
         Expr::Ident(name) => Some(name.trim_start_matches('.').to_owned()),
         Expr::Select(select) if !select.test => Some(format!("{}.{}", qualified_name(&select.operand)?, select.field)),
         _ => None,
+    }
+}
+
+/// Returns whether an arithmetic expression contains a division.
+fn has_division(expr: &IdedExpr) -> bool {
+    let Expr::Call(call) = &expr.expr else { return false };
+    match call.func_name.as_str() {
+        operators::DIVIDE => true,
+        operators::ADD | operators::SUBSTRACT | operators::MULTIPLY => call.args.iter().any(has_division),
+        _ => false,
     }
 }

@@ -7,15 +7,20 @@ use std::sync::{Arc, LazyLock};
 use cel::{
     DeclarationError, Env, ExecutionError,
     common::{
-        types::{
-            CelBool, CelDouble, CelInt, CelList, CelMap, CelNull, CelString, DYN_TYPE, INT_TYPE, LIST_TYPE, STRING_TYPE,
-        },
+        types::{CelBool, CelInt, CelList, CelMap, CelNull, CelString, DYN_TYPE, INT_TYPE, LIST_TYPE, STRING_TYPE},
         value::{CowVal, Val},
     },
     extensions,
 };
 
-use super::{MAX_OUTPUT_BYTES, meter, output::to_json, pattern::Pattern, quantity, readiness::is_ready};
+use super::{
+    MAX_OUTPUT_BYTES, meter,
+    operands::{self, Arithmetic},
+    output::to_json,
+    pattern::Pattern,
+    quantity,
+    readiness::is_ready,
+};
 
 /// Maximum length of the string that `indexOf` and `lastIndexOf` search for. They compare it at every position.
 const MAX_NEEDLE_BYTES: usize = 256;
@@ -30,12 +35,8 @@ pub(super) const BOUNDED: &[(&str, &str)] = &[
     ("split", "@split"),
 ];
 
-/// Name of the function that checks both operands of `==`, `!=` or `in` if one is a parameter or a label.
-/// In standard CEL, `3 == "3"` is false without an error.
-pub(super) const REJECT_UNEQUAL_TYPE: &str = "@reject_unequal_type";
-
-type Arguments<'b, 'v> = Vec<CowVal<'b, 'v>>;
-type FunctionResult<'b, 'v> = Result<CowVal<'b, 'v>, ExecutionError>;
+pub(super) type Arguments<'b, 'v> = Vec<CowVal<'b, 'v>>;
+pub(super) type FunctionResult<'b, 'v> = Result<CowVal<'b, 'v>, ExecutionError>;
 
 /// Environment, built once. Building it fails only if a name is declared twice, which a test would detect.
 pub(super) static ENVIRONMENT: LazyLock<Arc<Env>> = LazyLock::new(|| {
@@ -61,7 +62,7 @@ fn declare(env: &mut Env) -> Result<(), DeclarationError> {
     env.add_overload(meter::CHARGE_KEY, meter::CHARGE_KEY, vec![DYN_TYPE], meter::charge_key)?;
     env.add_overload(meter::CHARGE_OPTIONAL, meter::CHARGE_OPTIONAL, vec![DYN_TYPE], meter::charge_optional)?;
     env.add_overload(meter::CHARGE_OPERAND, meter::CHARGE_OPERAND, vec![DYN_TYPE], meter::charge_operand)?;
-    env.add_overload(REJECT_UNEQUAL_TYPE, REJECT_UNEQUAL_TYPE, vec![DYN_TYPE], reject_unequal_type)?;
+    operands::declare(env)?;
     env.add_member_overload("@replace", "replace", STRING_TYPE, vec![STRING_TYPE, STRING_TYPE], replace)?;
     env.add_member_overload("@replace", "replace_n", STRING_TYPE, vec![STRING_TYPE, STRING_TYPE, INT_TYPE], replace)?;
     env.add_member_overload("@join", "join_0", LIST_TYPE, vec![], join)?;
@@ -87,24 +88,6 @@ fn declare(env: &mut Env) -> Result<(), DeclarationError> {
         find_extreme("max", list, std::cmp::Ordering::Greater)
     })?;
     Ok(())
-}
-
-/// Returns the argument unchanged.
-///
-/// # Errors
-///
-/// Returns an error if the argument is a number, a boolean, or a list that starts with one.
-fn reject_unequal_type<'b, 'v>(mut arguments: Arguments<'b, 'v>) -> FunctionResult<'b, 'v> {
-    let value = arguments.pop().ok_or(ExecutionError::MissingArgumentOrTarget)?;
-    let first = value.downcast_ref::<CelList>().and_then(|list| list.inner().first());
-    let item = first.map_or(value.as_ref(), AsRef::as_ref);
-    let is_number = item.downcast_ref::<CelInt>().is_some() || item.downcast_ref::<CelDouble>().is_some();
-    if is_number || item.downcast_ref::<CelBool>().is_some() {
-        let hint =
-            format!("parameters and labels are strings; write {}(...) around the string", item.get_type().name());
-        return Err(ExecutionError::function_error("invalid comparison", hint));
-    }
-    Ok(value)
 }
 
 pub(super) fn function_error(function: &str, problem: impl ToString) -> ExecutionError {
@@ -282,12 +265,7 @@ fn sum<'b, 'v>(arguments: Arguments<'b, 'v>) -> FunctionResult<'b, 'v> {
         ));
     }
     for next in rest {
-        let sum = total
-            .as_adder()
-            .ok_or_else(|| function_error("sum", "the list contains a value that can't be added"))?
-            .add(next.as_ref())?
-            .into_owned();
-        total = sum;
+        total = operands::calculate(Arithmetic::Add, total.as_ref(), next.as_ref())?;
     }
     Ok(CowVal::Owned(total))
 }

@@ -25,9 +25,10 @@ use cel::{
 use super::{
     MAX_ALLOCATED_BYTES, MAX_COST,
     check::qualified_name,
-    environment::{BOUNDED, REJECT_UNEQUAL_TYPE},
+    environment::BOUNDED,
     explain::is_operator,
     functions::{self, FUNCTIONS, INTERNAL},
+    operands::{self, REJECT_UNEQUAL_TYPE},
     types::Type,
 };
 use soak_api::limits::enforced;
@@ -101,7 +102,7 @@ const COPY_INTO_ERRORS: &[&str] = &[
 ];
 
 /// Operators that return a part of their first operand.
-const LOOKUPS: &[&str] = &[operators::INDEX, operators::OPT_INDEX, operators::OPT_SELECT];
+pub(super) const LOOKUPS: &[&str] = &[operators::INDEX, operators::OPT_INDEX, operators::OPT_SELECT];
 
 thread_local! {
     static TOTAL_COST: Cell<u64> = const { Cell::new(0) };
@@ -425,7 +426,10 @@ fn rewrite(expr: &mut IdedExpr, in_loop: bool) {
                 wrap(&mut comprehension.result, CHARGE_OPERAND);
             }
         }
-        Expr::Call(_) => rewrite_call(expr, in_loop),
+        Expr::Call(_) => {
+            rewrite_call(expr, in_loop);
+            operands::replace_arithmetic(expr);
+        }
     }
 }
 
@@ -473,27 +477,12 @@ fn rewrite_step(step: &mut IdedExpr, accumulator: &str) {
     }
 }
 
-/// Returns whether an expression evaluates to a parameter, a label, or a list of parameters or labels.
-fn is_string_field(expr: &IdedExpr) -> bool {
-    let container = match &expr.expr {
-        Expr::Select(select) if !select.test => Some(&*select.operand),
-        Expr::List(list) => return !list.elements.is_empty() && list.elements.iter().all(is_string_field),
-        Expr::Call(call) if LOOKUPS.contains(&call.func_name.as_str()) => call.args.first(),
-        Expr::Call(call) if ["orValue", "value", "split"].contains(&call.func_name.as_str()) => {
-            return call.target.as_deref().is_some_and(is_string_field);
-        }
-        _ => None,
-    };
-    container.is_some_and(|it| matches!(&it.expr, Expr::Ident(name) if Type::for_fields(name) == Type::String))
-}
-
 fn rewrite_call(expr: &mut IdedExpr, in_loop: bool) {
     let Expr::Call(call) = &mut expr.expr else { return };
     if let Some(target) = &mut call.target {
         rewrite(target, in_loop);
     }
-    let is_comparison = [operators::EQUALS, operators::NOT_EQUALS, operators::IN].contains(&call.func_name.as_str());
-    let compares_string = is_comparison && call.args.iter().any(is_string_field);
+    let compares_string = operands::compares_string(call);
     for argument in &mut call.args {
         rewrite(argument, in_loop);
         if compares_string {

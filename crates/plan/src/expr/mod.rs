@@ -15,6 +15,7 @@ mod error;
 mod explain;
 mod functions;
 mod meter;
+mod operands;
 mod output;
 mod pattern;
 mod program;

@@ -133,7 +133,7 @@ pub(super) fn infer_binary(operator: &str, left: Type, right: Type) -> Result<Ty
             (String, Int) | (Int, String) => "; write int(...) around the string",
             (String, Double) | (Double, String) => "; write double(...) around the string",
             (String, Bool) | (Bool, String) => "; write bool(...) around the string",
-            (Int, Double) | (Double, Int) => "; write double(...) around the int",
+            (Int, Double) | (Double, Int) => "; write int(...) around the double",
             (Int, Uint) | (Uint, Int) => "; write int(...) around the uint",
             (Quantity, Quantity) => "; quantities have methods: a.isGreaterThan(b), a.isLessThan(b), a.add(b)",
             (String, Duration) | (Duration, String) => "; write duration(...) around the string",
@@ -146,6 +146,9 @@ pub(super) fn infer_binary(operator: &str, left: Type, right: Type) -> Result<Ty
 }
 
 fn infer_same(types: &[Type], left: Type, right: Type) -> Option<Type> {
+    if matches!((left, right), (Int, Double) | (Double, Int)) {
+        return types.contains(&Double).then_some(Double);
+    }
     (left.may_be(right) && left.may_be_one_of(types) && right.may_be_one_of(types))
         .then(|| if left == Dyn { right } else { left })
 }

@@ -102,7 +102,7 @@ fn evaluation_error_names_cause_and_fix() {
         ("steps['load'].inputs == 1", &["`steps[\"load\"]` has no key `inputs`"]),
         ("object.status.conditions.all(c, c.reason == 'x')", &["`c` has no key `reason`"]),
         ("object.spec.nothing.x == 1", &["null"]),
-        ("object.spec.replicas + object.status.ratio > 1", &["`+` does not take int and float"]),
+        ("object.spec.replicas + object.status.phase > 1", &["`+` does not take int and string"]),
         ("object.spec.replicas / 0 == 1", &["division by zero"]),
         ("object.status.conditions[5].type == 'x'", &["no element with this index"]),
         ("object.spec.replicas", &["returned int, expected a bool"]),
@@ -250,4 +250,33 @@ fn comparison_of_parameter_with_number_is_error() {
     }
     assert_eq!(evaluate_condition("object.spec.replicas == int(params.count)"), Ok(true));
     assert_eq!(evaluate_condition("object.spec.nothing == params.count"), Ok(false));
+}
+
+#[test]
+fn arithmetic_accepts_whole_and_fractional_numbers_from_json() {
+    for source in [
+        "object.status.ratio * 100 == 50",
+        "object.spec.replicas * 0.5 == 1.5",
+        "1 - object.status.ratio + 1 == 1.5",
+        "object.spec.replicas / 2.0 == 1.5",
+        "object.spec.replicas / 2 == 1",
+        "[0, 0.5, 1].map(x, x * 2).sum() == 3",
+    ] {
+        assert_eq!(evaluate_condition(source), Ok(true), "{source}");
+    }
+}
+
+#[test]
+fn integer_division_with_double_is_rejected() {
+    for source in ["object.errors / object.total > 0.05", "object.errors / object.total * 100.0 > 5"] {
+        assert!(parse_error(source).contains("drops the remainder"), "{source}");
+    }
+    assert_eq!(parse_error("double(object.errors) / object.total > 0.05"), "no error");
+}
+
+#[test]
+fn comparison_of_item_with_number_is_rejected() {
+    let variables = scope().with("item", json!("1")).variable_names();
+    assert!(Condition::parse("item == 1", &variables).unwrap_err().to_string().contains("int(...)"));
+    assert!(Condition::parse("[1].all(item, item == 1)", &variables).is_ok());
 }

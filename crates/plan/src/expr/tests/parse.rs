@@ -114,7 +114,7 @@ fn operator_type_error_names_types_and_fix() {
         ("'a' * 2 == ''", "`*` does not take a string and an int; write int(...) around the string"),
         ("'a' / 'b' == ''", "`/` does not take a string and a string"),
         ("1.5 % 1.0 == 0.5", "`%` does not take a double and a double"),
-        ("1 + 1.0 == 2.0", "`+` does not take an int and a double; write double(...) around the int"),
+        ("1 % 1.0 == 0", "`%` does not take an int and a double; write int(...) around the double"),
         ("1 + 1u == 2", "`+` does not take an int and a uint; write int(...) around the uint"),
         ("'a' < 1", "`<` does not take a string and an int; write int(...) around the string"),
         ("[1] < [2]", "`<` does not take a list and a list"),
