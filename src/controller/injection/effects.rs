@@ -196,7 +196,7 @@ impl InjectionReconciler<'_> {
             }
         }
         if entries.iter().any(|(index, task)| *task == Task::Inject && !self.cache.is_backing_off(&task.name(*index))) {
-            if let Some(message) = self.find_conflicting_injection().await? {
+            if let Some(message) = self.report_outage(self.find_conflicting_injection()).await? {
                 if self.cache.is_new_journal() {
                     self.cache.record_attempt(FIND_TASK, true, None);
                     observations.yield_reason = Some(message);
@@ -213,6 +213,16 @@ impl InjectionReconciler<'_> {
             result = PerformResult::Changed;
         }
         Ok(result)
+    }
+
+    /// Waits for a request. Records an outage if the request fails or is slow.
+    async fn report_outage<T, E>(&self, request: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+        let started_at = Instant::now();
+        let result = request.await;
+        if result.is_err() || started_at.elapsed() > SLOW_TASK_TIME {
+            self.cache.record_interruption();
+        }
+        result
     }
 
     async fn inject(

@@ -38,6 +38,7 @@ use effects::PerformResult;
 use soak_actions::faults::{self, InjectionIdentity};
 use soak_api::{
     ConditionStatus, FailureInjection, FailureInjectionStatus, condition,
+    failureinjection::InjectionPhase,
     limits::MAX_TREE,
     names::{condition_type, reason},
 };
@@ -49,7 +50,7 @@ use soak_net::{
 use soak_plan::{
     PlanError,
     expr::{MAX_TOTAL_SOURCE_BYTES, PARSED_FACTOR},
-    injection::{InjectionObservations, InjectionPlan, RecoveryState},
+    injection::{InjectionObservations, InjectionPlan},
 };
 
 /// Maximum number of decisions in one reconcile, so that other injections are reconciled as well.
@@ -280,7 +281,7 @@ impl InjectionReconciler<'_> {
                 PerformResult::Changed => {}
                 PerformResult::Unchanged => {
                     self.release_claims();
-                    return Ok(self.requeue(wake_at, &observations));
+                    return Ok(self.requeue(wake_at));
                 }
                 PerformResult::Deleted => {
                     self.ctx.caches.remove(&self.injection.uid().unwrap_or_default());
@@ -346,16 +347,14 @@ impl InjectionReconciler<'_> {
     }
 
     /// Returns the time of the next reconcile.
-    fn requeue(&self, wake_at: Option<chrono::DateTime<Utc>>, observations: &InjectionObservations) -> Action {
+    fn requeue(&self, wake_at: Option<chrono::DateTime<Utc>>) -> Action {
         let finished = self.status().phase.is_final();
         if finished {
             // A finished injection needs no cache.
             self.ctx.caches.remove(&self.injection.uid().unwrap_or_default());
         }
         let by_time = wake_at.map(clock::until);
-        let by_health =
-            matches!(observations.recovery, RecoveryState::Unhealthy { .. } | RecoveryState::Unreadable { .. })
-                .then_some(HEALTH_CHECK_INTERVAL);
+        let by_health = (self.status().phase == InjectionPhase::Recovering).then_some(HEALTH_CHECK_INTERVAL);
         match by_time.into_iter().chain(self.cache.next_retry()).chain(by_health).min() {
             None if finished => Action::AwaitChange,
             next => Action::Requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))),

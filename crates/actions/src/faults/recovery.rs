@@ -147,6 +147,9 @@ pub async fn check_recovery(
         let has_watch = ctx.cluster.is_remote && !is_outdated;
         match failure.class {
             Class::Forbidden => return RecoveryState::Unreadable { message: failure.message },
+            Class::Transient if !ctx.cluster.is_remote => {
+                return RecoveryState::Unreadable { message: failure.message };
+            }
             // A server that throttles new requests still serves its watches.
             Class::Transient if has_watch && !failure.ambiguous => {}
             _ => return RecoveryState::Unhealthy { message: failure.message },
