@@ -125,16 +125,21 @@ impl UnfinishedStep<'_> {
     /// Returns whether a request of the step has failed, or the phase waits for the step while the step's cluster is unreachable.
     fn has_outage(&self, context: &Context<'_>) -> bool {
         let is_active = self.status.state == StepState::Active && !self.plan.action.is_internal();
-        match self.observation {
+        let has_failed_request = match self.observation {
             StepObservation::Finished(result) => result.had_outage,
             StepObservation::Absent | StepObservation::ResultUnknown => is_active,
-            // An injection reports its outages itself, because its fault can make the cluster unreachable.
-            _ if self.plan.action.runs_on_operator_cluster() => false,
-            _ => {
-                (is_active || self.status.state == StepState::Stopping)
-                    && self.is_awaited()
-                    && step::describe_lost_cluster(self.status, context).is_some()
-            }
-        }
+            _ => false,
+        };
+        // An injection reports its outages itself, because its fault can make the cluster unreachable.
+        let needs_cluster =
+            self.status.state.is_live() && self.is_awaited() && !self.plan.action.runs_on_operator_cluster();
+        has_failed_request || needs_cluster && self.has_cluster_outage(context)
+    }
+
+    /// Returns whether the step's cluster has been unavailable at any time since the attempt started.
+    fn has_cluster_outage(&self, context: &Context<'_>) -> bool {
+        let cluster = self.status.cluster.as_ref().and_then(|name| context.observations.clusters.get(name));
+        let outage_end = cluster.and_then(|cluster| cluster.outage.as_ref()).map(|outage| outage.end.trunc_subsecs(3));
+        outage_end > self.status.started_at || step::describe_lost_cluster(self.status, context).is_some()
     }
 }

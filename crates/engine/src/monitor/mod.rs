@@ -216,7 +216,8 @@ fn update_alerts(
         observation.is_known(*rule, subject) && is_on_current_cluster(monitor, roles, subject)
     });
     active.extend(current.map(|((rule, subject), it)| (*rule, subject.clone(), it.clone())));
-    for (rule, (subject, condition)) in take_missed_conditions(monitor, observation, alerts) {
+    let cluster = resolve_cluster(monitor, roles).filter(|_| monitor.is_watching()).unwrap_or_default();
+    for (rule, (subject, condition)) in take_missed_conditions(monitor, &cluster, observation, alerts, context) {
         if is_on_current_cluster(monitor, roles, subject) {
             active.retain(|it| (&it.0, &it.1) != (rule, subject));
             active.push((*rule, subject.clone(), condition.clone()));
@@ -238,7 +239,15 @@ fn update_alerts(
         {
             alert.clear_since.get_or_insert(ended.until);
         }
-        update_alert(alert, &monitor.rules[index], condition.as_ref(), observation.watched_since, alerts, context);
+        update_alert(
+            alert,
+            &monitor.rules[index],
+            &cluster,
+            condition.as_ref(),
+            observation.watched_since,
+            alerts,
+            context,
+        );
         if let Some(end) = alert.resolved_at.filter(|_| index == monitor_failed) {
             let milliseconds = failed_milliseconds(alerts, alert.since, end);
             let total = &mut monitor_status(alerts, &monitor.name).failed_milliseconds;
@@ -251,7 +260,7 @@ fn update_alerts(
     let mut rejected = Vec::new();
     for (index, subject, it) in active {
         let rule = &monitor.rules[index];
-        let fires = is_due(&monitor.name, rule, it.since, context);
+        let fires = is_due(&monitor.name, &cluster, rule, it.since, context);
         let state = if fires { AlertState::Firing } else { AlertState::Pending };
         // If an alert doesn't fit, others with the same rule and state don't fit either.
         if rejected.contains(&(index, fires)) {
@@ -287,10 +296,22 @@ fn update_alerts(
 /// each of them only once.
 fn take_missed_conditions<'a>(
     monitor: &MonitorPlan,
+    cluster: &str,
     observation: &'a MonitorObservation,
     alerts: &mut Alerts,
+    context: &mut Context<'_>,
 ) -> Vec<(&'a usize, &'a (String, ActiveCondition))> {
     let Some(latest) = observation.ended_conditions.values().map(|(_, it)| it.until).max() else { return Vec::new() };
+    // While a cluster hangs, its watches keep their last state. A condition can then seem to last for `for`, although it has ended.
+    let due_at = |rule: usize, condition: &ActiveCondition| {
+        let hold_duration = monitor.rules.get(rule)?.hold_duration;
+        (!hold_duration.is_zero()).then(|| condition.since + hold_duration.as_chrono())
+    };
+    let mut due_times = observation.ended_conditions.iter().filter_map(|(rule, (_, it))| due_at(*rule, it));
+    if due_times.any(|at| clusters::may_be_behind(cluster, at, context)) {
+        return Vec::new();
+    }
+    let outage = context.observations.clusters.get(cluster).and_then(|cluster| cluster.outage.as_ref());
     let alerted_until = monitor_status(alerts, &monitor.name).alerted_until.replace(latest);
     let is_missed = |(rule, (subject, condition)): &(&usize, &(String, ActiveCondition))| {
         let has_fired = |alert: &Alert| {
@@ -298,7 +319,10 @@ fn take_missed_conditions<'a>(
                 && monitor.rules.get(**rule).is_some_and(|rule| rule.name == alert.alert)
                 && was_firing_during(alert, condition.since, DateTime::<Utc>::MAX_UTC)
         };
-        Some(condition.until) > alerted_until && !alerts.items.iter().any(has_fired)
+        let is_unconfirmed = outage
+            .zip(due_at(**rule, condition))
+            .is_some_and(|(outage, at)| outage.contains(&at) && condition.until <= outage.end + CATCH_UP_TIME);
+        Some(condition.until) > alerted_until && !is_unconfirmed && !alerts.items.iter().any(has_fired)
     };
     observation.ended_conditions.iter().filter(is_missed).collect()
 }
@@ -306,6 +330,7 @@ fn take_missed_conditions<'a>(
 fn update_alert(
     alert: &mut Alert,
     rule: &RulePlan,
+    cluster: &str,
     condition: Option<&ActiveCondition>,
     watched_since: DateTime<Utc>,
     alerts: &mut Alerts,
@@ -318,7 +343,7 @@ fn update_alert(
             if it.since > watched_since {
                 alert.since = alert.since.max(it.since);
             }
-            if is_due(&alert.monitor, rule, alert.since, context) {
+            if is_due(&alert.monitor, cluster, rule, alert.since, context) {
                 alert.state = AlertState::Firing;
                 alert.fired_at = Some(context.now);
                 alert.cause.clone_from(&it.cause);
@@ -339,11 +364,13 @@ fn update_alert(
 }
 
 /// Returns whether a condition has been true for long enough to fire its alert.
-fn is_due(monitor: &str, rule: &RulePlan, since: DateTime<Utc>, context: &mut Context<'_>) -> bool {
+fn is_due(monitor: &str, cluster: &str, rule: &RulePlan, since: DateTime<Utc>, context: &mut Context<'_>) -> bool {
     // The condition may have ended since the last evaluation. A failed monitor is already evaluated again after its interval.
     let due_at = since + rule.hold_duration.as_chrono();
     let is_confirmed = rule.hold_duration.is_zero() || rule.name == reason::MONITOR_FAILED;
-    context.has_reached(due_at) && (is_confirmed || !request_evaluation(monitor, due_at, context))
+    context.has_reached(due_at)
+        && (is_confirmed
+            || !clusters::may_be_behind(cluster, due_at, context) && !request_evaluation(monitor, due_at, context))
 }
 
 fn resolve_alert(alert: &mut Alert, context: &mut Context<'_>) {

@@ -624,3 +624,24 @@ fn timeout_while_background_step_stops_on_unreachable_cluster_names_cluster() {
         assert!(reason.starts_with(reason::CLUSTER_UNREACHABLE), "{reason}");
     }
 }
+
+#[test]
+fn short_hang_of_cluster_counts_as_outage_of_waiting_phase() {
+    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "a"});
+    let steps = json!([{"name": "ready", "wait": {"cluster": "far", "objectRef": object, "successCondition": "true"}}]);
+    let mut world = World::new(json!({
+        "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
+        "phases": [{"name": "work", "steps": steps}],
+    }));
+    while world.status().current_section.is_none() {
+        world.reconcile_until_crash(1);
+    }
+    let (step, started_at) = (world.live_step(), world.now);
+    world.step_observations.insert(step, StepObservation::Running { since: None, message: String::new() });
+    world.advance_seconds(12);
+    for (end, expected) in [(started_at, false), (world.now, true)] {
+        world.clusters.insert("far".into(), ClusterObservation { outage: Some(started_at..end), ..reachable() });
+        world.settle();
+        assert_eq!(world.status().current_section.unwrap().phases[0].had_outage, expected);
+    }
+}

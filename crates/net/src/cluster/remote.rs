@@ -185,6 +185,9 @@ impl ConnectionTask {
                 }
                 if is_reachable || history.failures >= FAILURE_THRESHOLD || !lock(&self.state).health.is_reachable {
                     self.update_health(health);
+                } else {
+                    // A step can finish before the next check, and its record must show the outage.
+                    lock(&self.state).health.outage = health.outage;
                 }
                 if is_reachable && std::mem::take(&mut is_requested) {
                     self.wake_runs();

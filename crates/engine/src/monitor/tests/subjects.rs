@@ -382,3 +382,30 @@ fn conditions_wait_until_monitor_has_read_objects_after_previous_step() {
         world.check_failure(reason::ASSERTION_FAILED);
     }
 }
+
+#[test]
+fn alert_with_duration_does_not_fire_from_state_of_hanging_cluster() {
+    for (outage, expected) in [(Some(at(1)..at(15)), &[][..]), (None, &[("High", Resolved)])] {
+        let mut world = start(json!({
+            "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
+            "monitors": [{
+                "name": "m", "cluster": "far", "resource": {"apiVersion": "v1", "kind": "ConfigMap", "name": "q"},
+                "alerts": [{"name": "High", "when": "value > 10.0", "for": "10s"}],
+            }],
+        }));
+        let cluster = |seconds, outage| soak_plan::ClusterObservation {
+            reachable: true,
+            checked_at: Some(at(seconds)),
+            outage,
+            ..Default::default()
+        };
+        world.clusters.insert("far".into(), cluster(1, None));
+        world.evaluate_subjects(2, 0, &[("far/q", 11.0)]);
+        world.evaluate_subjects(13, 0, &[("far/q", 11.0)]);
+        assert_eq!(world.alerts(), [("High", Pending)]);
+        world.evaluate_subjects(15, 0, &[("far/q", 1.0)]);
+        world.clusters.insert("far".into(), cluster(15, outage));
+        world.evaluate_subjects(60, 0, &[("far/q", 1.0)]);
+        assert_eq!(world.alerts(), expected);
+    }
+}
