@@ -109,6 +109,7 @@ pub fn patched_fields(
         _ => Err(format!("the paths of a patch fault must have at most {MAX_SEGMENTS} segments")),
     };
     touched.iter().try_for_each(check_depth)?;
+    check_side_effects(&touched, before, after)?;
     let fields = journal_fields(before, &without_placeholder_ports(patch, before, after), &touched);
     fields.iter().try_for_each(|field| check_depth(&field.path))?;
     if fields.len() > MAX_JOURNAL_FIELDS {
@@ -118,6 +119,28 @@ pub fn patched_fields(
         ));
     }
     Ok(fields)
+}
+
+/// Returns an error if Kubernetes reacts to a patch in a way that the operator can't revert.
+fn check_side_effects(touched: &[String], before: &Value, after: &Value) -> Result<(), &'static str> {
+    const OWNERS: &str = "/metadata/ownerReferences";
+    let values = |object: &Value, list: &str, field: &str| -> BTreeSet<String> {
+        let items = object.pointer(list).and_then(Value::as_array).into_iter().flatten();
+        items.filter_map(|item| item.get(field)).map(Value::to_string).collect()
+    };
+    let adds = |list, field| !values(after, list, field).is_subset(&values(before, list, field));
+    if touched.iter().any(|path| is_related(path, OWNERS)) && (adds(OWNERS, "uid") || adds(OWNERS, "name")) {
+        return Err(
+            "a patch fault must not add an owner reference, because Kubernetes deletes objects whose owners don't exist",
+        );
+    }
+    let omits_node_ports = |service: &Value| service["spec"]["allocateLoadBalancerNodePorts"] == false;
+    if omits_node_ports(before) && !omits_node_ports(after) && adds("/spec/ports", "nodePort") {
+        return Err(
+            "a patch fault must not enable node ports for a load balancer, because the ports would remain after the revert",
+        );
+    }
+    Ok(())
 }
 
 /// Removes the node ports that the API server has chosen for a Service. A dry run returns placeholders, which a real request must not contain.

@@ -639,3 +639,17 @@ fn list_that_server_returns_as_null_is_reverted() {
         assert_eq!(field_state(&fields[0], before), FieldState::Before);
     }
 }
+
+#[test]
+fn patch_with_irreversible_side_effect_is_rejected() {
+    let owned = |owners: Value| json!({"metadata": {"ownerReferences": owners}});
+    let service =
+        |allocates: bool, port: Value| json!({"spec": {"allocateLoadBalancerNodePorts": allocates, "ports": [port]}});
+    for (before, after) in [
+        (owned(json!([])), owned(json!([{"name": "missing", "uid": "1"}]))),
+        (service(false, json!({"port": 80})), service(true, json!({"port": 80, "nodePort": 1}))),
+    ] {
+        assert!(patched_fields(&after, false, &before, &after).unwrap_err().contains("must not"), "{after}");
+        assert!(patched_fields(&before, false, &after, &before).is_ok(), "{before}");
+    }
+}
