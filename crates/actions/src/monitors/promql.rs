@@ -30,6 +30,9 @@ pub(super) fn parse_response(response: &Value) -> Result<Vec<Subject>, String> {
     if let Some(error) = response["error"].as_str() {
         return Err(format!("{error}: aggregate the result, for example with `topk`"));
     }
+    if status.as_u64() >= Some(500) {
+        return Err(format!("Prometheus or a proxy responded with status {status}"));
+    }
     if *status != 200 || body["status"] != "success" {
         return Err(format!("status {status} is not a response from Prometheus; check promql.url"));
     }

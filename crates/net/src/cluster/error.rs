@@ -289,8 +289,12 @@ fn is_connection_error(error: &kube::Error) -> bool {
 
 fn describe_transport_error(error: &kube::Error) -> String {
     const PREFIX: &str = "failed to get a response from the API server: ";
+    let cause = root_cause(error).to_string();
+    if cause.contains("close_notify") {
+        return format!("{PREFIX}the connection was closed");
+    }
     // The cause can be the failure of the request that confirms the identity of the cluster.
-    format!("{PREFIX}{}", root_cause(error).to_string().trim_start_matches(PREFIX))
+    format!("{PREFIX}{}", cause.trim_start_matches(PREFIX))
 }
 
 fn root_cause(error: &kube::Error) -> &(dyn std::error::Error + 'static) {
