@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use super::{MonitorCluster, MonitorContext, pods, promql, usage};
+use crate::steps::manifest::restore_strings;
 use soak_api::{
     monitor::{HttpMonitor, PodHealthMonitor, PodUsageMonitor, PromqlMonitor},
     selector::{self, Selector},
@@ -266,7 +267,9 @@ fn with_cluster(cluster_name: &str, subjects: Vec<Subject>) -> Vec<Subject> {
 
 /// Evaluates the expressions in a source.
 pub(super) fn render(source: &Source, scope: &Scope) -> Result<Source, String> {
-    let fields = render_json(&source.fields(), scope).map_err(|error| error.to_string())?;
+    let template = source.fields();
+    let mut fields = render_json(&template, scope).map_err(|error| error.to_string())?;
+    restore_strings(&template, &mut fields);
     memory::reserve_for_request(&fields).map_err(|error| error.to_string())?;
     // These names become parts of URLs, and keys of caches that all namespaces share.
     for path in ["/namespace", "/service/namespace", "/service/name", "/service/port"] {
@@ -283,4 +286,16 @@ pub(super) fn render(source: &Source, scope: &Scope) -> Result<Source, String> {
         Source::Promql(_) => Source::Promql(serde_json::from_value(fields).map_err(read)?),
         Source::Http(_) => Source::Http(serde_json::from_value(fields).map_err(read)?),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn number_from_expression_becomes_header_value() {
+        let monitor = json!({"url": "http://a", "headers": [{"name": "attempt", "value": "${1 + 1}"}]});
+        let rendered = render(&Source::Http(serde_json::from_value(monitor).unwrap()), &Scope::new()).unwrap();
+        assert_eq!(rendered.fields()["headers"][0]["value"], "2");
+    }
 }

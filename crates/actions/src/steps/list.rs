@@ -56,7 +56,7 @@ async fn list(step: &ListStep, ctx: &StepContext<'_>) -> Result<(Vec<String>, us
         return Err(invalid(format!("`{namespace}` is not a valid namespace")));
     }
     let mut selector = ctx.render(&json!(step.selector)).map_err(ObjectError::Invalid)?;
-    super::manifest::coerce_all_to_strings(selector.get_mut("matchLabels"));
+    super::manifest::restore_strings(&json!(step.selector), &mut selector);
     let selector = serde_json::from_value(selector).map_err(|error| invalid(format!("selector: {error}")))?;
     let selector = selector::parse(&selector).map_err(|problem| invalid(format!("selector: {problem}")))?;
     let client = ctx.client().map_err(ObjectError::Request)?;

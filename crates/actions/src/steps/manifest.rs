@@ -33,6 +33,18 @@ pub(super) fn coerce_all_to_strings(value: Option<&mut Value>) {
     }
 }
 
+/// Converts each field of `rendered` that is a string in `template` with [`coerce_to_string`].
+pub(crate) fn restore_strings(template: &Value, rendered: &mut Value) {
+    match (template, rendered) {
+        (Value::String(_), rendered) => coerce_to_string(rendered),
+        (_, Value::Array(items)) => {
+            items.iter_mut().enumerate().for_each(|(at, it)| restore_strings(&template[at], it));
+        }
+        (_, Value::Object(fields)) => fields.iter_mut().for_each(|(name, it)| restore_strings(&template[name], it)),
+        _ => {}
+    }
+}
+
 /// Converts the fields that require strings in a manifest or in a merge patch.
 pub(super) fn coerce_manifest(kind: &str, manifest: &mut Value) {
     for template in ["", "/spec/template"] {

@@ -20,7 +20,7 @@ mod inject;
 mod job;
 mod list;
 mod logs;
-mod manifest;
+pub(crate) mod manifest;
 mod object;
 mod outputs;
 mod patch;
