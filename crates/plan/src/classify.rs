@@ -172,7 +172,7 @@ mod tests {
         assert_eq!(classify(rules, "NonZeroExit", false), (Some(FailureClass::Transient), true));
         assert_eq!(classify(rules, "ServerUnavailable", true), (Some(FailureClass::Assertion), false));
         assert_eq!(
-            classify(&[("failure.exitCode / 0 == 1", FailureClass::Timeout)], "NonZeroExit", false),
+            classify(&[("failure.exitCode % 0 == 1", FailureClass::Timeout)], "NonZeroExit", false),
             (Some(FailureClass::Assertion), false),
             "a rule that can't be evaluated doesn't apply"
         );

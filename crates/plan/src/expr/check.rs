@@ -212,17 +212,18 @@ impl Checker<'_> {
             }
             (name, [left, right]) if super::explain::is_operator(name) => {
                 let types = (self.infer(left, depth)?, self.infer(right, depth)?);
-                let is_truncated = match types {
-                    (Type::Int | Type::Dyn, Type::Double) => has_division(left),
-                    (Type::Double, Type::Int | Type::Dyn) => has_division(right),
-                    _ => false,
+                let result = infer_binary(name, types.0, types.1).map_err(|problem| self.type_error(expr, problem))?;
+                let hint = match types {
+                    (Type::Int, Type::Double) if has_division(left) => "",
+                    (Type::Double, Type::Int) if has_division(right) => "",
+                    _ if name == operators::DIVIDE && matches!(result, Type::Dyn | Type::Number) => {
+                        ", or int(a) / int(b) to drop it"
+                    }
+                    _ => return Ok(result),
                 };
-                if is_truncated {
-                    let problem =
-                        "`/` drops the remainder if both numbers are whole; write double(...) around the first number";
-                    return Err(self.type_error(expr, problem.to_owned()));
-                }
-                infer_binary(name, types.0, types.1).map_err(|problem| self.type_error(expr, problem))
+                let problem =
+                    format!("`/` drops the remainder if both numbers are whole; write double(a) / b to keep it{hint}");
+                Err(self.type_error(expr, problem))
             }
             (name, _) => match functions::find_global(name) {
                 Some(function) => self.infer_function(expr, call, function, depth),

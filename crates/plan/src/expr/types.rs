@@ -18,6 +18,8 @@ pub(super) enum Type {
     List,
     Map,
     Null,
+    /// An int or a double, depending on the data.
+    Number,
     Optional,
     Quantity,
     String,
@@ -26,7 +28,7 @@ pub(super) enum Type {
     Uint,
 }
 
-use Type::{Bool, Bytes, Double, Duration, Dyn, Int, List, Map, Null, Quantity, String, Timestamp, Uint};
+use Type::{Bool, Bytes, Double, Duration, Dyn, Int, List, Map, Null, Number, Quantity, String, Timestamp, Uint};
 
 impl Type {
     fn name(self) -> &'static str {
@@ -40,6 +42,7 @@ impl Type {
             List => "list",
             Map => "map",
             Null => "null",
+            Number => "number",
             Type::Optional => "optional",
             Quantity => "quantity",
             String => "string",
@@ -51,7 +54,7 @@ impl Type {
 
     /// Returns whether the value can have this type.
     pub(super) fn may_be(self, other: Type) -> bool {
-        self == Dyn || other == Dyn || self == other
+        self == other || matches!((self, other), (Dyn, _) | (_, Dyn) | (Number, Int | Double) | (Int | Double, Number))
     }
 
     /// Returns whether the value can have one of these types.
@@ -60,7 +63,7 @@ impl Type {
     }
 
     fn is_number(self) -> bool {
-        matches!(self, Int | Uint | Double)
+        matches!(self, Int | Uint | Double | Number)
     }
 
     /// Returns the type of a value that comes from one of two expressions.
@@ -130,7 +133,7 @@ pub(super) fn infer_binary(operator: &str, left: Type, right: Type) -> Result<Ty
             (String, other) | (other, String) if operator == operators::ADD && (other.is_number() || other == Bool) => {
                 "; write string(...) around the other value"
             }
-            (String, Int) | (Int, String) => "; write int(...) around the string",
+            (String, Int | Number) | (Int | Number, String) => "; write int(...) around the string",
             (String, Double) | (Double, String) => "; write double(...) around the string",
             (String, Bool) | (Bool, String) => "; write bool(...) around the string",
             (Int, Double) | (Double, Int) => "; write int(...) around the double",
@@ -146,11 +149,12 @@ pub(super) fn infer_binary(operator: &str, left: Type, right: Type) -> Result<Ty
 }
 
 fn infer_same(types: &[Type], left: Type, right: Type) -> Option<Type> {
-    if matches!((left, right), (Int, Double) | (Double, Int)) {
-        return types.contains(&Double).then_some(Double);
+    match (left, right) {
+        (Int | Number, Double) | (Double, Int | Number) => types.contains(&Double).then_some(Double),
+        (Int, Dyn | Number) | (Dyn | Number, Int) => Some(if types.contains(&Double) { Number } else { Int }),
+        _ => (left.may_be(right) && left.may_be_one_of(types) && right.may_be_one_of(types))
+            .then(|| if left == Dyn { right } else { left }),
     }
-    (left.may_be(right) && left.may_be_one_of(types) && right.may_be_one_of(types))
-        .then(|| if left == Dyn { right } else { left })
 }
 
 fn infer_sum(left: Type, right: Type) -> Option<Type> {

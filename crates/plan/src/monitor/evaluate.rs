@@ -430,7 +430,7 @@ mod tests {
         let alert = |name: &str, when: &str| json!({"name": name, "when": when});
         let alerts = json!([
             alert("High", "value > 3.0"),
-            alert("Broken", "1 / (response.status - 500) > 0"),
+            alert("Broken", "1 / int(response.status - 500) > 0"),
             alert("Down", "response.status >= 500"),
         ]);
         let monitor =

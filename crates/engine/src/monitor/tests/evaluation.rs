@@ -38,7 +38,7 @@ fn monitor_fails_if_value_is_not_numeric() {
     }
     for (value, expected) in [
         ("object.word", "value: expected a number, got \"many\""),
-        ("object.lag / object.zero", "value: `object.lag / object.zero` failed"),
+        ("object.lag % object.zero", "value: `object.lag % object.zero` failed"),
     ] {
         let error = evaluate_value(&plan(value), object.clone()).unwrap_err();
         assert!(error.starts_with(expected), "{value}: {error}");
@@ -57,7 +57,7 @@ fn rule_is_false_for_missing_field_and_other_errors_fail_monitor() {
         ("object.lag", "object.missing > 3", calm(Some(5.0))),
         ("object.missing", "value > 3.0", calm(None)),
         ("object.lag", "1 / (int(value) - 5) > 0", Err("alert High: ")),
-        ("object.missing", "1 / object.zero > 0", Err("alert High: ")),
+        ("object.missing", "1 % object.zero > 0", Err("alert High: ")),
     ] {
         match (evaluate_value(&plan(value, when), object.clone()), expected) {
             (Err(error), Err(expected_error)) => assert!(error.starts_with(expected_error), "{when}: {error}"),

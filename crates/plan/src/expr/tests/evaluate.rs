@@ -103,7 +103,7 @@ fn evaluation_error_names_cause_and_fix() {
         ("object.status.conditions.all(c, c.reason == 'x')", &["`c` has no key `reason`"]),
         ("object.spec.nothing.x == 1", &["null"]),
         ("object.spec.replicas + object.status.phase > 1", &["`+` does not take int and string"]),
-        ("object.spec.replicas / 0 == 1", &["division by zero"]),
+        ("int(object.spec.replicas) / 0 == 1", &["division by zero"]),
         ("object.status.conditions[5].type == 'x'", &["no element with this index"]),
         ("object.spec.replicas", &["returned int, expected a bool"]),
         ("duration(object.metadata.name) > duration('1s')", &["duration"]),
@@ -259,7 +259,7 @@ fn arithmetic_accepts_whole_and_fractional_numbers_from_json() {
         "object.spec.replicas * 0.5 == 1.5",
         "1 - object.status.ratio + 1 == 1.5",
         "object.spec.replicas / 2.0 == 1.5",
-        "object.spec.replicas / 2 == 1",
+        "int(object.spec.replicas) / 2 == 1",
         "[0, 0.5, 1].map(x, x * 2).sum() == 3",
     ] {
         assert_eq!(evaluate_condition(source), Ok(true), "{source}");
@@ -267,8 +267,13 @@ fn arithmetic_accepts_whole_and_fractional_numbers_from_json() {
 }
 
 #[test]
-fn integer_division_with_double_is_rejected() {
-    for source in ["object.errors / object.total > 0.05", "object.errors / object.total * 100.0 > 5"] {
+fn division_that_may_drop_remainder_unexpectedly_is_rejected() {
+    for source in [
+        "object.errors / object.total * 100 > 5",
+        "object.errors * 100 / 7 > 5",
+        "(100 - object.sent) / 100 > 0",
+        "size(steps) / 10 > 0.5",
+    ] {
         assert!(parse_error(source).contains("drops the remainder"), "{source}");
     }
     assert_eq!(parse_error("double(object.errors) / object.total > 0.05"), "no error");

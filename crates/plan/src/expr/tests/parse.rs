@@ -136,7 +136,7 @@ fn operator_type_error_names_types_and_fix() {
         ("duration('1s') + timestamp('2026-11-23T10:00:00Z')", "expected a bool, got a timestamp"),
         ("timestamp('2026-11-23T10:00:00Z') - timestamp('2026-11-23T10:00:00Z')", "expected a bool, got a duration"),
         ("duration('1s') - duration('1s')", "expected a bool, got a duration"),
-        ("object.a - 1", "expected a bool, got an int"),
+        ("object.a - 1", "expected a bool, got a number"),
     ] {
         let text = parse_error(source);
         assert!(text.ends_with(end), "{source}: {text}");
