@@ -24,6 +24,7 @@ mod restore;
 mod rollback;
 mod scale;
 mod selection;
+mod shutdown;
 mod stress;
 mod toxic;
 mod toxiproxy;

@@ -3,17 +3,18 @@
 use std::time::{Duration, Instant};
 
 use chrono::{DateTime, Utc};
-use kube::api::{DynamicObject, ListParams};
+use kube::api::ListParams;
 use serde_json::Value;
 
 use super::{
     FaultContext, InjectionError,
     probe::{self, Absence},
     require_permissions,
+    shutdown::check_shutdowns,
 };
 use crate::monitors::empty_response;
 use soak_api::{
-    failureinjection::{JournalEntry, ObjectRef, RevertAction},
+    failureinjection::{JournalEntry, ObjectRef},
     names::reason,
     step::ResourceRef,
 };
@@ -22,7 +23,6 @@ use soak_net::{
     cluster::{
         access::Permission,
         error::{ApiFailure, Class},
-        kinds::uid,
         object::ObjectClient,
         watches::{Lease, Lookup},
     },
@@ -36,6 +36,9 @@ use soak_plan::{
 
 /// Time for which a system must be healthy if it was never unhealthy after the fault. Its controller may not have noticed the fault yet.
 const MIN_HEALTHY_TIME: Duration = Duration::from_secs(3);
+
+/// Time after which a read of the object counts as an outage.
+const SLOW_READ: Duration = Duration::from_secs(4);
 
 /// State between two checks. If it is lost, the system must be healthy for [`MIN_HEALTHY_TIME`] again.
 #[derive(Default)]
@@ -139,6 +142,7 @@ pub async fn check_recovery(
     let may_be_outdated = is_outdated
         || ctx.cluster.is_remote
         || ctx.cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME);
+    let requested_at = Instant::now();
     if let Some((resource, _)) = &recovery.object_condition
         && may_be_outdated
         && let Err(failure) = async { resolve(ctx, resource).await?.refresh().await }.await
@@ -146,7 +150,7 @@ pub async fn check_recovery(
         ctx.cluster.check_connection();
         let has_watch = ctx.cluster.is_remote && !is_outdated;
         match failure.class {
-            Class::Forbidden => return RecoveryState::Unreadable { message: failure.message },
+            Class::Forbidden | Class::AdmissionDenied => return RecoveryState::Unreadable { message: failure.message },
             Class::Transient if !ctx.cluster.is_remote => {
                 return RecoveryState::Unreadable { message: failure.message };
             }
@@ -155,9 +159,13 @@ pub async fn check_recovery(
             _ => return RecoveryState::Unhealthy { message: failure.message },
         }
     }
+    // A cluster that hangs counts as unreachable, and the fault can be the cause.
+    if ctx.cluster.is_remote && requested_at.elapsed() > SLOW_READ && watch.healthy_since.is_none() {
+        watch.unhealthy_at = Some(clock::now());
+    }
     let started_at = *watch.started_at.get_or_insert_with(clock::now);
     let problem = match check_conditions(ctx, recovery, &mut watch.lease, Absence::Fails).await {
-        Ok(None) if clock::now() < started_at + CATCH_UP_TIME => return RecoveryState::Unknown,
+        Ok(None) if clock::now() < started_at + SLOW_READ => return RecoveryState::Unknown,
         Ok(None) => {
             return RecoveryState::Unreadable { message: "the API server has not returned the object yet".into() };
         }
@@ -179,7 +187,7 @@ pub async fn check_recovery(
     let (since, at) = *watch.healthy_since.get_or_insert_with(|| (Instant::now(), clock::now()));
     // A system that the fault has not affected yet can still fail when the target stops.
     if watch.unhealthy_at.is_none() && watch.stopped_at.is_none() && ctx.plan.is_some_and(|it| it.effect.is_none()) {
-        if let Some(state) = check_shutdowns(ctx, journal).await {
+        if let Some(state) = check_shutdowns(ctx, recovery, journal).await {
             return state;
         }
         watch.stopped_at = Some(Instant::now());
@@ -188,45 +196,8 @@ pub async fn check_recovery(
     if watch.unhealthy_at.is_some() || since.elapsed() >= MIN_HEALTHY_TIME.min(recovery.timeout.as_std() / 2) {
         RecoveryState::Healthy { at, unhealthy_at: watch.unhealthy_at }
     } else {
-        RecoveryState::Unhealthy { message: "the system is healthy; checking whether it stays healthy".into() }
+        RecoveryState::Unconfirmed { message: "the system is healthy; checking whether it stays healthy".into() }
     }
-}
-
-/// Returns the state of the recovery if a target may still be shutting down.
-async fn check_shutdowns(ctx: &FaultContext<'_>, journal: &[JournalEntry]) -> Option<RecoveryState> {
-    for entry in journal.iter().filter(|entry| requests_shutdown(entry)) {
-        match async { ctx.resolve(&entry.target).await?.get().await }.await {
-            Ok(Some(object)) if is_shutting_down(entry, &object, clock::now()) => {
-                let message =
-                    format!("{} has not stopped yet, so the fault may still affect the system", entry.target.title());
-                return Some(RecoveryState::Unhealthy { message });
-            }
-            Err(failure) if failure.class == Class::Transient => {
-                return Some(RecoveryState::Unreadable { message: failure.message });
-            }
-            _ => {}
-        }
-    }
-    None
-}
-
-/// Returns whether the target can continue to work after the fault was injected. A deleted pod has already stopped by then.
-fn requests_shutdown(entry: &JournalEntry) -> bool {
-    match &entry.revert {
-        RevertAction::Nothing => entry.target.kind != "Pod",
-        RevertAction::Helper(task) => ["term", "int", "quit"].iter().any(|name| task.arguments == ["signal", name]),
-        _ => false,
-    }
-}
-
-/// Returns whether a deleted object still exists, or a container is still ready after a signal. A container that outlasts the grace
-/// period of its pod has ignored the signal.
-fn is_shutting_down(entry: &JournalEntry, object: &DynamicObject, now: DateTime<Utc>) -> bool {
-    let RevertAction::Helper(task) = &entry.revert else { return uid(object) == entry.target.uid };
-    let grace_seconds = object.data["spec"]["terminationGracePeriodSeconds"].as_i64().unwrap_or_default();
-    let lists = ["containerStatuses", "initContainerStatuses"].map(|field| object.data["status"][field].as_array());
-    entry.injected_at.is_some_and(|at| (now - at).num_seconds() < grace_seconds)
-        && lists.into_iter().flatten().flatten().any(|it| it["containerID"] == task.container_id && it["ready"] == true)
 }
 
 /// Returns `Some` if the system has the state, and `None` if that is not known yet.
@@ -284,37 +255,4 @@ async fn check_conditions(
 pub(super) fn is_unobserved(object: &Value) -> bool {
     let observed = object["status"]["observedGeneration"].as_i64();
     observed.is_some_and(|observed| Some(observed) < object["metadata"]["generation"].as_i64())
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-    use soak_api::failureinjection::HelperTask;
-
-    #[test]
-    fn container_is_shutting_down_until_restart_or_end_of_grace_period() {
-        let now = clock::now();
-        let arguments = vec!["signal".into(), "term".into()];
-        let task = HelperTask {
-            pod: ObjectRef::default(),
-            node: String::new(),
-            container_id: "old".into(),
-            arguments,
-            one_shot: true,
-        };
-        let entry =
-            JournalEntry { revert: RevertAction::Helper(task), injected_at: Some(now), ..JournalEntry::default() };
-        assert!(requests_shutdown(&entry));
-        for (id, ready, seconds, expected) in
-            [("old", true, 29, true), ("old", true, 30, false), ("old", false, 1, false), ("new", true, 1, false)]
-        {
-            let pod = serde_json::from_value(json!({
-                "metadata": {}, "spec": {"terminationGracePeriodSeconds": 30},
-                "status": {"containerStatuses": [{"containerID": id, "ready": ready}]},
-            }));
-            assert_eq!(is_shutting_down(&entry, &pod.unwrap(), now + Duration::from_secs(seconds)), expected);
-        }
-    }
 }

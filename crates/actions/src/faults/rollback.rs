@@ -28,8 +28,8 @@ use soak_plan::{
     injection::fields::{contains_original, revert_operations},
 };
 
-/// Maximum number of pods that a revert reads.
-const MAX_PODS: usize = 1_000;
+/// Maximum number of pods that the operator reads for one workload.
+pub(super) const MAX_PODS: usize = 1_000;
 /// Maximum number of revisions of a template whose pods a revert compares with the fault.
 const MAX_REVISIONS: usize = 8;
 /// Maximum number of reads while a revert waits for the controller to observe the restored template.
@@ -92,15 +92,18 @@ async fn read_observed(target: &ObjectClient) -> Result<Option<StatefulSet>, Api
 fn is_stuck(pod: &Pod, set: &StatefulSet, injected_at: Option<DateTime<Utc>>) -> bool {
     let Some(status) = &set.status else { return false };
     let revision = pod.labels().get("controller-revision-hash");
-    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    let is_ready = conditions.any(|it| it.type_ == "Ready" && it.status == "True");
     let is_owned = pod.owner_references().iter().any(|owner| Some(&owner.uid) == set.metadata.uid.as_ref());
     let partition = set.spec.update_strategy.as_ref().and_then(|it| it.rolling_update.as_ref()?.partition);
     // The patched revision becomes the current one if all of its pods are ready, even briefly.
     let is_unaffected =
         revision == status.current_revision.as_ref() && (is_older(pod, injected_at) || partition > Some(0));
     let is_restored = revision == status.update_revision.as_ref();
-    is_owned && !is_ready && !is_restored && !is_unaffected && pod.metadata.deletion_timestamp.is_none()
+    is_owned && !is_ready(pod) && !is_restored && !is_unaffected && pod.metadata.deletion_timestamp.is_none()
+}
+
+pub(super) fn is_ready(pod: &Pod) -> bool {
+    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    conditions.any(|it| it.type_ == "Ready" && it.status == "True")
 }
 
 /// Returns whether a pod was created before the fault.

@@ -10,13 +10,19 @@ use soak_api::{
     names::{condition_type, event, reason},
     text,
 };
-use soak_plan::injection::{EntryObservation, RecoveryState};
+use soak_plan::{
+    injection::{EntryObservation, InjectionEffect, RecoveryState},
+    observations::CATCH_UP_TIME,
+};
 
 /// Maximum interruption of the checks with which the time to recover still counts as measured.
 pub(super) const MAX_CHECK_GAP: TimeDelta = TimeDelta::seconds(5);
 
 /// Time after the deadline within which the operator reverts a fault, unless its requests fail (L2).
 const MAX_REVERT_DELAY: TimeDelta = TimeDelta::seconds(10);
+
+/// Time after `recovery.timeout` for which the operator waits if it can't read or confirm the health of the system.
+const UNKNOWN_HEALTH_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
 
 /// Returns the message of a journal entry with the name of its target.
 pub(super) fn describe_entry(entry: &JournalEntry) -> String {
@@ -160,6 +166,56 @@ impl InjectionMachine<'_> {
             |entry: &&JournalEntry| matches!(entry.state, EntryState::Superseded | EntryState::TargetDeleted);
         let entry = self.status.journal.iter().find(is_unrestored);
         entry.map_or_else(String::new, |entry| format!("; {}", describe_entry(entry)))
+    }
+
+    /// Waits until the system is healthy after the fault was reverted.
+    pub(super) fn advance_recovering(&mut self) {
+        if self.is_deleting() || self.is_aborted() {
+            return self.finish(
+                InjectionPhase::Recovered,
+                if self.is_deleting() { reason::DELETED } else { reason::ABORTED },
+                "The fault was reverted; the operator did not wait for the recovery",
+            );
+        }
+        let timeout = self.plan.ok().and_then(|plan| plan.recovery.as_ref()).map(|recovery| recovery.timeout);
+        let Some(timeout) = timeout else { return self.finish_reverted(None) };
+        let ended_at = if self.has_waited_for_effect() { self.status.injected_at } else { self.status.reverted_at };
+        let deadline = ended_at.unwrap_or(self.now) + timeout.as_chrono();
+        let detail = match &self.observations.recovery {
+            RecoveryState::Healthy { at, unhealthy_at } if unhealthy_at.is_none_or(|at| at < deadline) => {
+                return self.finish_reverted(Some(*at));
+            }
+            RecoveryState::Unreadable { message } if self.now >= deadline + UNKNOWN_HEALTH_TIMEOUT => {
+                let message = format!("The fault has ended, but the operator could not check the recovery: {message}");
+                return self.finish(InjectionPhase::Failed, reason::CLUSTER_UNREACHABLE, &message);
+            }
+            RecoveryState::Unhealthy { message }
+            | RecoveryState::Unconfirmed { message }
+            | RecoveryState::Unreadable { message } => message.clone(),
+            // The latest message remains until the next check.
+            _ if self.status.reason == reason::RECOVERING => self.status.message.clone(),
+            _ => String::new(),
+        };
+        // The system can have recovered while the operator could not check it.
+        let latest = self.observations.interrupted_at.map_or(deadline, |at| deadline.max(at + CATCH_UP_TIME));
+        // After a late effect, the checks need some seconds to confirm that the system stays healthy.
+        let checks_started_at = self.status.reverted_at.filter(|_| self.has_waited_for_effect());
+        let latest = checks_started_at.map_or(latest, |at| latest.max(at + MAX_CHECK_GAP));
+        let is_known = match self.observations.recovery {
+            RecoveryState::Healthy { .. } | RecoveryState::Unhealthy { .. } => true,
+            RecoveryState::Unconfirmed { .. } => self.now >= deadline + UNKNOWN_HEALTH_TIMEOUT,
+            RecoveryState::Unknown | RecoveryState::Unreadable { .. } => false,
+        };
+        if self.has_reached(latest) && is_known {
+            let cause = if detail.is_empty() { String::new() } else { format!(": {detail}") };
+            let message = format!(
+                "The fault has ended, but the system was not healthy within {timeout}{cause}{}",
+                self.describe_unknown_recovery_time()
+            );
+            return self.finish(InjectionPhase::Failed, reason::NOT_RECOVERED, &message);
+        }
+        self.set_message(reason::RECOVERING, &detail);
+        self.effects.push(InjectionEffect::CheckRecovery);
     }
 
     /// Ends an injection whose fault was reverted. `healthy_at` is `None` if the operator didn't wait for the recovery.

@@ -24,8 +24,7 @@ use soak_api::{
 use soak_plan::{
     ObjectEvent, ObjectEventType, PlanError,
     injection::{
-        EntryObservation, InjectionEffect, InjectionObservations, InjectionPlan, RecoveryState, SystemState,
-        TargetSearch, fields,
+        EntryObservation, InjectionEffect, InjectionObservations, InjectionPlan, SystemState, TargetSearch, fields,
     },
     observations::CATCH_UP_TIME,
 };
@@ -46,8 +45,6 @@ const EFFECT_CHECK_INTERVAL: TimeDelta = TimeDelta::milliseconds(500);
 const REVERT_FAILURE_TIME: TimeDelta = TimeDelta::minutes(1);
 /// Time that the operator tries to revert a fault on a cluster after its credentials changed to another cluster.
 const REPLACED_CLUSTER_TIMEOUT: TimeDelta = TimeDelta::minutes(15);
-/// Time after `recovery.timeout` for which the operator tries to read the object.
-const UNREADABLE_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
 /// Interval in which a pending injection checks whether its step has become active.
 const STEP_CHECK_INTERVAL: TimeDelta = TimeDelta::milliseconds(500);
 /// Interval at which a deleted injection checks whether its run has recorded the remaining fault.
@@ -651,51 +648,6 @@ impl InjectionMachine<'_> {
             Ok(plan) if plan.recovery.is_some() => self.status.phase = InjectionPhase::Recovering,
             _ => self.finish_reverted(Some(now)),
         }
-    }
-
-    /// Waits until the system is healthy after the fault was reverted.
-    fn advance_recovering(&mut self) {
-        if self.is_deleting() || self.is_aborted() {
-            return self.finish(
-                InjectionPhase::Recovered,
-                if self.is_deleting() { reason::DELETED } else { reason::ABORTED },
-                "The fault was reverted; the operator did not wait for the recovery",
-            );
-        }
-        let timeout = self.plan.ok().and_then(|plan| plan.recovery.as_ref()).map(|recovery| recovery.timeout);
-        let Some(timeout) = timeout else { return self.finish_reverted(None) };
-        let ended_at = if self.has_waited_for_effect() { self.status.injected_at } else { self.status.reverted_at };
-        let deadline = ended_at.unwrap_or(self.now) + timeout.as_chrono();
-        let detail = match &self.observations.recovery {
-            RecoveryState::Healthy { at, unhealthy_at } if unhealthy_at.is_none_or(|at| at < deadline) => {
-                return self.finish_reverted(Some(*at));
-            }
-            RecoveryState::Unreadable { message } if self.now >= deadline + UNREADABLE_TIMEOUT => {
-                let message = format!("The fault has ended, but the operator could not check the recovery: {message}");
-                return self.finish(InjectionPhase::Failed, reason::CLUSTER_UNREACHABLE, &message);
-            }
-            RecoveryState::Unhealthy { message } | RecoveryState::Unreadable { message } => message.clone(),
-            // The latest message remains until the next check.
-            _ if self.status.reason == reason::RECOVERING => self.status.message.clone(),
-            _ => String::new(),
-        };
-        // The system can have recovered while the operator could not check it.
-        let latest = self.observations.interrupted_at.map_or(deadline, |at| deadline.max(at + CATCH_UP_TIME));
-        // After a late effect, the checks need some seconds to confirm that the system stays healthy.
-        let checks_started_at = self.status.reverted_at.filter(|_| self.has_waited_for_effect());
-        let latest = checks_started_at.map_or(latest, |at| latest.max(at + completion::MAX_CHECK_GAP));
-        let is_known =
-            matches!(self.observations.recovery, RecoveryState::Healthy { .. } | RecoveryState::Unhealthy { .. });
-        if self.has_reached(latest) && is_known {
-            let cause = if detail.is_empty() { String::new() } else { format!(": {detail}") };
-            let message = format!(
-                "The fault has ended, but the system was not healthy within {timeout}{cause}{}",
-                self.describe_unknown_recovery_time()
-            );
-            return self.finish(InjectionPhase::Failed, reason::NOT_RECOVERED, &message);
-        }
-        self.set_message(reason::RECOVERING, &detail);
-        self.effects.push(InjectionEffect::CheckRecovery);
     }
 
     /// Returns whether the fault ended when it was injected, but the injection then waited for the effect.

@@ -154,6 +154,10 @@ pub enum RecoveryState {
     Unhealthy {
         message: String,
     },
+    /// The system has been healthy since the fault, but the fault may still affect the system.
+    Unconfirmed {
+        message: String,
+    },
     /// The operator lacks credentials or a permission, or its watch has not caught up. This says nothing about the system.
     Unreadable {
         message: String,

@@ -615,6 +615,9 @@ fn late_effect_of_pod_deletion_does_not_extend_recovery() {
     for (seconds, expected) in [(3, reason::RECOVERING), (5, reason::NOT_RECOVERED)] {
         assert_eq!(decide(seconds, RecoveryState::Unhealthy { message: String::new() }).reason, expected);
     }
+    for (seconds, expected) in [(60, reason::RECOVERING), (300, reason::NOT_RECOVERED)] {
+        assert_eq!(decide(seconds, RecoveryState::Unconfirmed { message: String::new() }).reason, expected);
+    }
     let healthy = decide(3, RecoveryState::Healthy { at: effect_at, unhealthy_at: None });
     assert_eq!((healthy.phase, healthy.time_to_recover_seconds), (InjectionPhase::Recovered, None));
     let late = RecoveryState::Healthy { at: effect_at + TimeDelta::seconds(1), unhealthy_at: Some(effect_at) };

@@ -1,0 +1,195 @@
+//! Finds targets that still work while they shut down. A healthy system proves no recovery until they have stopped.
+
+use chrono::{DateTime, Utc};
+use k8s_openapi::api::core::v1::Pod;
+use kube::{
+    Api,
+    api::{DynamicObject, ListParams},
+};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::{
+    FaultContext,
+    rollback::{MAX_PODS, is_ready},
+};
+use soak_api::{
+    failureinjection::{JournalEntry, RevertAction},
+    selector,
+};
+use soak_net::{
+    clock,
+    cluster::{
+        error::{ApiFailure, Class},
+        kinds::uid,
+        object::ObjectClient,
+    },
+    pages::Pages,
+};
+use soak_plan::injection::{RecoveryState, SystemState};
+
+/// Way in which a fault stops its target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Shutdown<'a> {
+    /// The object waits for its finalizers.
+    Deletion,
+    /// The container with this ID has received a signal.
+    Signal(&'a str),
+    /// The kubelet replaces the container with this name, because its image has changed.
+    Image(&'a str),
+    /// A controller deletes pods of the workload.
+    Pods,
+}
+
+/// Returns the state of the recovery if a target may still be shutting down.
+pub(super) async fn check_shutdowns(
+    ctx: &FaultContext<'_>,
+    recovery: &SystemState,
+    journal: &[JournalEntry],
+) -> Option<RecoveryState> {
+    for entry in journal {
+        let Some(shutdown) = find_shutdown(entry) else { continue };
+        // The status of a workload already excludes its terminating pods.
+        let reads_target = recovery
+            .object_condition
+            .as_ref()
+            .is_some_and(|(it, _)| (&it.kind, &it.name) == (&entry.target.kind, &entry.target.name));
+        if shutdown == Shutdown::Pods && reads_target && recovery.probe.is_none() {
+            continue;
+        }
+        let message = format!("{} has not stopped yet, so the fault may still affect the system", entry.target.title());
+        match is_shutting_down(ctx, entry, shutdown).await {
+            // Finalizers have no grace period that limits the wait.
+            Ok(true) if shutdown == Shutdown::Deletion => return Some(RecoveryState::Unhealthy { message }),
+            Ok(true) => return Some(RecoveryState::Unconfirmed { message }),
+            Err(failure) if failure.class == Class::Transient => {
+                return Some(RecoveryState::Unreadable { message: failure.message });
+            }
+            _ => {}
+        }
+    }
+    None
+}
+
+/// Returns how a fault stops its target, if the target can outlast the fault. A deleted pod has stopped when the fault counts as injected.
+fn find_shutdown(entry: &JournalEntry) -> Option<Shutdown<'_>> {
+    let (is_pod, is_workload) = (entry.target.kind == "Pod", entry.target.api_version == "apps/v1");
+    match &entry.revert {
+        RevertAction::Nothing if !is_pod => Some(Shutdown::Deletion),
+        RevertAction::Helper(task) if ["term", "int", "quit"].iter().any(|name| task.arguments == ["signal", name]) => {
+            Some(Shutdown::Signal(&task.container_id))
+        }
+        RevertAction::Restore { .. } if is_workload => Some(Shutdown::Pods),
+        RevertAction::Fields { fields, .. } => fields.iter().filter(|it| it.before != it.after).find_map(|field| {
+            if is_pod {
+                return field.path.strip_suffix("/image")?.split_once("/name=").map(|(_, name)| Shutdown::Image(name));
+            }
+            (is_workload && (field.path == "/spec/replicas" || field.path.starts_with("/spec/template/")))
+                .then_some(Shutdown::Pods)
+        }),
+        _ => None,
+    }
+}
+
+async fn is_shutting_down(
+    ctx: &FaultContext<'_>,
+    entry: &JournalEntry,
+    shutdown: Shutdown<'_>,
+) -> Result<bool, ApiFailure> {
+    let target = ctx.resolve(&entry.target).await?;
+    let Some((object, injected_at)) = target.get().await?.zip(entry.injected_at) else { return Ok(false) };
+    match shutdown {
+        Shutdown::Deletion => Ok(uid(&object) == entry.target.uid),
+        Shutdown::Signal(_) | Shutdown::Image(_) => {
+            Ok(has_stopping_container(shutdown, &object.data, injected_at, clock::now()))
+        }
+        Shutdown::Pods => match has_stopping_pod(&target, &object).await {
+            Err(failure) if failure.class == Class::Forbidden => {
+                Ok(is_in_grace_period(&object.data["spec"]["template"], injected_at, clock::now()))
+            }
+            result => result,
+        },
+    }
+}
+
+/// Returns whether a pod of a workload is still ready during its grace period.
+async fn has_stopping_pod(target: &ObjectClient, workload: &DynamicObject) -> Result<bool, ApiFailure> {
+    let selector = Deserialize::deserialize(&workload.data["spec"]["selector"]).ok();
+    let Some(selector) = selector.and_then(|it| selector::parse(&it).ok()) else { return Ok(false) };
+    let api = Api::<Pod>::namespaced(target.client.clone(), &target.namespace);
+    let mut pages = Pages::new(&api, ListParams::default().labels_from(&selector), MAX_PODS);
+    // The deletion timestamp is the end of the grace period.
+    let is_stopping = |pod: &Pod| {
+        pod.metadata.deletion_timestamp.as_ref().is_some_and(|end| clock::now().timestamp() <= end.0.as_second())
+    };
+    while let Some(pods) = pages.next().await? {
+        if pods.iter().any(|pod| is_stopping(pod) && is_ready(pod)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns whether the container that a fault stops is still ready. A container that outlasts the grace period of its pod has ignored the
+/// fault.
+fn has_stopping_container(shutdown: Shutdown<'_>, pod: &Value, injected_at: DateTime<Utc>, now: DateTime<Utc>) -> bool {
+    let is_target = |container: &Value| match shutdown {
+        Shutdown::Signal(id) => container["containerID"] == id,
+        Shutdown::Image(name) => {
+            let started_at = DateTime::<Utc>::deserialize(&container["state"]["running"]["startedAt"]);
+            container["name"] == name && started_at.is_ok_and(|at| at < injected_at)
+        }
+        Shutdown::Deletion | Shutdown::Pods => false,
+    };
+    let lists = ["containerStatuses", "initContainerStatuses"].map(|field| pod["status"][field].as_array());
+    is_in_grace_period(pod, injected_at, now)
+        && lists.into_iter().flatten().flatten().any(|it| is_target(it) && it["ready"] == true)
+}
+
+fn is_in_grace_period(pod: &Value, since: DateTime<Utc>, now: DateTime<Utc>) -> bool {
+    (now - since).num_seconds() <= pod["spec"]["terminationGracePeriodSeconds"].as_i64().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::TimeDelta;
+    use serde_json::json;
+
+    use super::*;
+    use soak_api::failureinjection::{FieldChange, ObjectRef};
+
+    #[test]
+    fn container_is_stopping_until_restart_or_end_of_grace_period() {
+        let at = |seconds| DateTime::UNIX_EPOCH + TimeDelta::seconds(seconds);
+        for (id, started, ready, now, expected) in [
+            ("old", -9, true, 30, true),
+            ("old", -9, true, 31, false),
+            ("old", -9, false, 1, false),
+            ("new", 1, true, 2, false),
+        ] {
+            let container = json!({"name": "db", "containerID": id, "ready": ready, "state": {"running": {"startedAt": at(started)}}});
+            let pod =
+                json!({"spec": {"terminationGracePeriodSeconds": 30}, "status": {"containerStatuses": [container]}});
+            for shutdown in [Shutdown::Signal("old"), Shutdown::Image("db")] {
+                assert_eq!(has_stopping_container(shutdown, &pod, at(0), at(now)), expected, "{shutdown:?} {pod}");
+            }
+        }
+    }
+
+    #[test]
+    fn patches_of_replicas_and_images_stop_containers() {
+        for (api_version, kind, path, expected) in [
+            ("apps/v1", "StatefulSet", "/spec/replicas", Some(Shutdown::Pods)),
+            ("apps/v1", "StatefulSet", "/metadata/labels/a", None),
+            ("v1", "Pod", "/spec/containers/name=db/image", Some(Shutdown::Image("db"))),
+        ] {
+            let fields = vec![FieldChange::new(path.into(), Some(json!(1)), Some(json!(0)))];
+            let entry = JournalEntry {
+                target: ObjectRef { api_version: api_version.into(), kind: kind.into(), ..ObjectRef::default() },
+                revert: RevertAction::Fields { subresource: String::new(), fields, managers: Vec::new() },
+                ..JournalEntry::default()
+            };
+            assert_eq!(find_shutdown(&entry), expected, "{path}");
+        }
+    }
+}
