@@ -102,6 +102,9 @@ pub struct MonitorStatus {
     /// when the failure ends, but subtracts its own downtime immediately. The value can therefore be negative during a failure.
     #[serde(default)]
     pub failed_milliseconds: i64,
+    /// End of the latest period that `failedMilliseconds` includes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_until: Option<DateTime<Utc>>,
     /// Samples since the start of the run, reduced to a limited number and encoded as a string.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub series: String,

@@ -7,7 +7,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 use serde_json::{Value, json};
@@ -249,10 +249,13 @@ fn update_alerts(
             context,
         );
         if let Some(end) = alert.resolved_at.filter(|_| index == monitor_failed) {
-            let milliseconds = failed_milliseconds(alerts, alert.since, end);
-            let total = &mut monitor_status(alerts, &monitor.name).failed_milliseconds;
-            *total = total.saturating_add(milliseconds);
+            add_failed_time(alerts, &monitor.name, alert.since..end);
         }
+    }
+    // A monitor doesn't fail during a short outage of its cluster, but it can miss changes.
+    let outage = context.observations.clusters.get(&cluster).and_then(|cluster| cluster.outage.clone());
+    if let Some(outage) = outage.filter(|_| observation.error.is_none()) {
+        add_failed_time(alerts, &monitor.name, outage);
     }
     // A pending alert whose condition is false again is removed.
     list.retain(|alert| alert.state != AlertState::Pending || alert.resolved_at.is_none());
@@ -370,7 +373,9 @@ fn is_due(monitor: &str, cluster: &str, rule: &RulePlan, since: DateTime<Utc>, c
     let is_confirmed = rule.hold_duration.is_zero() || rule.name == reason::MONITOR_FAILED;
     context.has_reached(due_at)
         && (is_confirmed
-            || !clusters::may_be_behind(cluster, due_at, context) && !request_evaluation(monitor, due_at, context))
+            || context.observations.unreachable_cluster(cluster).is_none()
+                && !clusters::may_be_behind(cluster, due_at, context)
+                && !request_evaluation(monitor, due_at, context))
 }
 
 fn resolve_alert(alert: &mut Alert, context: &mut Context<'_>) {
@@ -440,8 +445,9 @@ pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<Monitor
     let end = last.started_at + TimeDelta::milliseconds(last.duration_milliseconds);
     let gap = |monitor: &MonitorPlan| {
         let latest = alerts.items.iter().rfind(|it| it.monitor == monitor.name && it.alert == reason::MONITOR_FAILED);
-        let current =
-            latest.filter(|it| it.resolved_at.is_none()).map_or(0, |it| failed_milliseconds(alerts, it.since, end));
+        let current = latest
+            .filter(|it| it.resolved_at.is_none())
+            .map_or(0, |it| failed_milliseconds(alerts, &monitor.name, it.since..end));
         let earlier = alerts.monitors.iter().find(|it| it.name == monitor.name).map_or(0, |it| it.failed_milliseconds);
         (earlier.saturating_add(current).saturating_add(alerts.downtime_milliseconds), monitor.name.clone(), latest)
     };
@@ -461,9 +467,19 @@ pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<Monitor
     Some(MonitorGap { is_long: percent >= 50, message })
 }
 
-/// Returns the duration of a monitor's failure. The time before the first cycle doesn't count, because the setup can install the system.
-fn failed_milliseconds(alerts: &Alerts, from: DateTime<Utc>, until: DateTime<Utc>) -> i64 {
-    alerts.first_cycle_at.map_or(0, |first| (until - from.max(first)).num_milliseconds().max(0))
+/// Returns the part of a monitor's failure that the status doesn't count yet. The time before the first cycle doesn't count, because the
+/// setup can install the system.
+fn failed_milliseconds(alerts: &Alerts, monitor: &str, period: Range<DateTime<Utc>>) -> i64 {
+    let counted_until = alerts.monitors.iter().find(|it| it.name == monitor).and_then(|it| it.failed_until);
+    let from = counted_until.map_or(period.start, |at| at.max(period.start));
+    alerts.first_cycle_at.map_or(0, |first| (period.end - from.max(first)).num_milliseconds().max(0))
+}
+
+fn add_failed_time(alerts: &mut Alerts, monitor: &str, period: Range<DateTime<Utc>>) {
+    let milliseconds = failed_milliseconds(alerts, monitor, period.clone());
+    let status = monitor_status(alerts, monitor);
+    status.failed_milliseconds = status.failed_milliseconds.saturating_add(milliseconds);
+    status.failed_until = status.failed_until.max(Some(period.end.trunc_subsecs(3)));
 }
 
 fn alert_name(alert: &Alert) -> String {

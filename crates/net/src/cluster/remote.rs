@@ -43,7 +43,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum duration of a check.
 pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
-/// Duration after which a check counts as an outage, even if it succeeds.
+/// Time by which a successful check must be slower than the previous one to count as an outage. A constant latency is not an outage.
 const SLOW_CHECK: Duration = Duration::from_secs(2);
 /// Maximum length of a server's version in bytes.
 const MAX_VERSION: usize = 64;
@@ -118,6 +118,8 @@ fn endpoint_identity(config: &Config) -> String {
 struct CheckHistory {
     /// Number of consecutive failed checks.
     failures: u32,
+    /// Duration of the previous check, or zero if that check ended an outage or failed.
+    latency: Duration,
     checked_at: Option<DateTime<Utc>>,
     outage: Option<Range<DateTime<Utc>>>,
 }
@@ -129,11 +131,12 @@ impl CheckHistory {
         match &mut self.outage {
             Some(outage) if self.failures > 0 => outage.end = now,
             // The server can have hung since the previous check.
-            outage if duration > SLOW_CHECK => *outage = Some(previous.unwrap_or(now)..now),
+            outage if duration > self.latency + SLOW_CHECK => *outage = Some(previous.unwrap_or(now)..now),
             // Watches report other failures at once.
             outage if !health.is_reachable => *outage = Some(now..now),
             _ => {}
         }
+        self.latency = if health.is_reachable && self.failures == 0 { duration } else { Duration::ZERO };
         self.failures = if health.is_reachable { 0 } else { self.failures.saturating_add(1) };
         ConnectionHealth { checked_at: Some(now), outage: self.outage.clone(), ..health }
     }
@@ -217,6 +220,10 @@ impl ConnectionTask {
             Ok(identity) => {
                 self.publish((&connection.client, identity.as_str(), requests));
                 connection.published_identity = Some(identity);
+            }
+            // Admission doesn't apply to reads, so a gateway has rejected the credentials.
+            Err(failure) if failure.class == Class::AdmissionDenied => {
+                return unhealthy(reason::UNAUTHORIZED, &failure.message);
             }
             Err(failure) => return unhealthy(reason::UNREACHABLE, &failure.message),
         }
@@ -470,5 +477,15 @@ mod tests {
         ];
         assert_eq!(config("https://a", None), all[0]);
         assert_eq!(all.iter().collect::<std::collections::BTreeSet<_>>().len(), 4);
+    }
+
+    #[test]
+    fn constant_latency_is_not_outage() {
+        let (mut history, at) = (CheckHistory::default(), |seconds| DateTime::from_timestamp(seconds, 0).unwrap());
+        let health = ConnectionHealth { is_reachable: true, ..ConnectionHealth::default() };
+        for (now, seconds) in [(0, 0), (14, 4), (28, 4)] {
+            history.record(health.clone(), Duration::from_secs(seconds), at(now));
+        }
+        assert_eq!(history.outage, Some(at(0)..at(14)));
     }
 }

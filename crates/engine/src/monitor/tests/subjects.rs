@@ -403,9 +403,15 @@ fn alert_with_duration_does_not_fire_from_state_of_hanging_cluster() {
         world.evaluate_subjects(2, 0, &[("far/q", 11.0)]);
         world.evaluate_subjects(13, 0, &[("far/q", 11.0)]);
         assert_eq!(world.alerts(), [("High", Pending)]);
+        world.clusters.insert("far".into(), soak_plan::ClusterObservation::default());
+        world.settle();
+        assert_eq!(world.alerts(), [("High", Pending)], "the cluster is unreachable");
+        world.clusters.insert("far".into(), cluster(1, None));
+        let gap = if outage.is_some() { 14_000 } else { 0 };
         world.evaluate_subjects(15, 0, &[("far/q", 1.0)]);
         world.clusters.insert("far".into(), cluster(15, outage));
         world.evaluate_subjects(60, 0, &[("far/q", 1.0)]);
+        assert_eq!(world.alert_status().monitors[0].failed_milliseconds, gap);
         assert_eq!(world.alerts(), expected);
     }
 }
