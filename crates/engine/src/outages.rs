@@ -20,6 +20,9 @@ const USUAL_START_TIME: TimeDelta = TimeDelta::seconds(5);
 /// Maximum time to wait for a step to start after a timeout has expired.
 const START_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 
+/// Time that kubelets and controllers can need to reconnect after an outage of the API server.
+const RECONNECT_TIME: TimeDelta = TimeDelta::minutes(1);
+
 /// Records an outage in the current phase. Extends the deadlines by the time during which the operator could not start steps.
 pub(super) fn record(
     plans: &[PhasePlan],
@@ -40,7 +43,7 @@ pub(super) fn record(
         let is_delayed = step.starting_since(context).is_some_and(|since| {
             phase.delayed_at.is_some() || status.lost_attempts > 0 || context.has_reached(since + USUAL_START_TIME)
         });
-        phase.had_outage |= is_delayed || step.has_outage(context);
+        phase.had_outage |= is_delayed || step.has_outage(context) || step.may_wait_for_reconnect(context);
         if step.is_awaited() {
             has_delayed_step |= is_delayed;
             has_other_step |= !is_delayed;
@@ -134,6 +137,17 @@ impl UnfinishedStep<'_> {
         let needs_cluster =
             self.status.state.is_live() && self.is_awaited() && !self.plan.action.runs_on_operator_cluster();
         has_failed_request || needs_cluster && self.has_cluster_outage(context)
+    }
+
+    /// Returns whether the step is slow, and has started soon after an outage of the operator's API server.
+    fn may_wait_for_reconnect(&self, context: &Context<'_>) -> bool {
+        let needs_controllers = !self.plan.action.is_internal() && !matches!(self.plan.action, Action::Http(_));
+        let times = self.status.started_at.zip(context.observations.interrupted_at);
+        needs_controllers
+            && self.is_awaited()
+            && times.is_some_and(|(started_at, outage_at)| {
+                started_at < outage_at + RECONNECT_TIME && started_at + USUAL_START_TIME < context.now
+            })
     }
 
     /// Returns whether the step's cluster has been unavailable at any time since the attempt started.

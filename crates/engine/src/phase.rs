@@ -25,6 +25,9 @@ use soak_plan::{
 /// Maximum time that the end of a phase waits for the state of a background step.
 const OBSERVATION_TIMEOUT: TimeDelta = TimeDelta::seconds(15);
 
+/// Part of the message of a timeout that an outage may have caused.
+const OUTAGE_NOTE: &str = "; the operator was down or its requests failed for a part of this time";
+
 /// Data of the current section that its phases need.
 pub(super) struct SectionContext<'a> {
     /// Key of the section. Phase, step and attempt are empty.
@@ -215,7 +218,7 @@ fn stop_background_steps(
         step::observe(&input, status, context);
     }
     if phase.steps.iter().all(|status| status.state.is_final()) {
-        phase.failure = plan.find_failed_step(&phase.steps).map(failure_of_step);
+        phase.failure = plan.find_failed_step(&phase.steps).map(|step| failure_of_step(step, phase));
         let outcome = if phase.failure.is_some() { Outcome::Failed } else { Outcome::Succeeded };
         finish(plan, phase, outcome, context);
     }
@@ -363,7 +366,10 @@ fn find_failure(
     } else {
         plan.find_failed_step(&phase.steps)
     };
-    failed.map(failure_of_step).or(interruption).or_else(|| failure_of_late_retry(plan, &phase.steps))
+    failed
+        .map(|step| failure_of_step(step, phase))
+        .or(interruption)
+        .or_else(|| failure_of_late_retry(plan, &phase.steps))
 }
 
 /// Returns the indexes of the background steps whose retry was not ready before the later steps finished.
@@ -474,7 +480,7 @@ pub(super) fn timeout_failure(message: &str, phase: Option<&PhaseStatus>, contex
     let was_down = restarted_at.is_some_and(|at| context.now < at + OBSERVATION_TIMEOUT) && !is_outage;
     let cause = if was_down { "" } else { &cause };
     let had_outage = was_down || !is_outage && phase.is_some_and(|it| it.had_outage);
-    let note = if had_outage { "; the operator was down or its requests failed for a part of this time" } else { "" };
+    let note = if had_outage { OUTAGE_NOTE } else { "" };
     Failure {
         reason: if is_outage { reason::CLUSTER_UNREACHABLE } else { reason::TIMEOUT }.into(),
         message: soak_api::text::cut(&format!("{message}{note}{cause}"), soak_api::text::MESSAGE),
@@ -493,7 +499,11 @@ struct Blocker {
 fn find_blocker(phase: &PhaseStatus, context: &Context<'_>) -> Option<Blocker> {
     let is_waiting = |step: &StepStatus| step.blocked_at.is_some() || step.retry_at.is_some();
     let describe = |step: &StepStatus, outage: Option<String>| {
-        let state = if is_waiting(step) { "waiting" } else { "running" };
+        let state = match step.state {
+            StepState::Stopping => "stopping",
+            _ if is_waiting(step) => "waiting",
+            _ => "running",
+        };
         let detail = outage.as_ref().unwrap_or(&step.message);
         let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
         Blocker { message: format!("step {} was still {state}{detail}", step.name), is_outage: outage.is_some() }
@@ -533,10 +543,14 @@ fn find_late_result(step: &StepStatus, context: &Context<'_>) -> Option<Blocker>
 }
 
 /// Returns the failure of a step with the name of the step in its message.
-fn failure_of_step(status: &StepStatus) -> Failure {
+fn failure_of_step(status: &StepStatus, phase: &PhaseStatus) -> Failure {
+    let note = if phase.had_outage && status.reason == reason::TIMEOUT { OUTAGE_NOTE } else { "" };
     let failure = step::failure_from_status(status);
     Failure {
-        message: soak_api::text::cut(&format!("step {}: {}", status.name, failure.message), soak_api::text::MESSAGE),
+        message: soak_api::text::cut(
+            &format!("step {}: {}{note}", status.name, failure.message),
+            soak_api::text::MESSAGE,
+        ),
         ..failure
     }
 }
