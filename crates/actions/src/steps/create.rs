@@ -114,7 +114,10 @@ pub(super) fn unless_deleted(
         object["metadata"]["deletionTimestamp"].is_string() && ctx.step.background && ctx.stop_requested_at.is_none();
     match evaluate(object) {
         observation if !is_deleted || matches!(observation, StepObservation::Finished(_)) => observation,
-        _ => StepObservation::Finished(StepResult::failed(reason::DELETED, "another client is deleting the object")),
+        _ => StepObservation::Finished(StepResult::failed(
+            reason::DELETED,
+            "another step or client is deleting the object",
+        )),
     }
 }
 

@@ -119,10 +119,13 @@ impl StepKind for DeleteStep {
             }
             Err(ObjectError::Request(_)) => return StartedStep::without_handle(StepObservation::Unknown),
         };
+        // The earlier request can take effect during the delay, so the delay must precede the read.
+        if !ctx.has_started {
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
         match target.get().await {
             Ok(Some(object)) if !is_replacement(ctx, &object) => {
                 if object.metadata.deletion_timestamp.is_none() {
-                    tokio::time::sleep(RETRY_DELAY).await;
                     return StartedStep::without_handle(StepObservation::Absent);
                 }
                 match self.wait.then(|| ctx.watch(&target)).transpose() {

@@ -77,7 +77,10 @@ async fn delete_previous_object(
         }
         tokio::time::sleep(DELETION_CHECKS.1).await;
     }
-    let message = format!("{} of an earlier attempt is still being deleted; {HINT}", target.display_name());
+    let message = format!(
+        "{} of an earlier attempt is still being deleted; set `deleteAfter: Cycle`, or {HINT}",
+        target.display_name()
+    );
     Ok(Some(StepObservation::Rejected { reason: reason::ALREADY_EXISTS.into(), message }))
 }
 
@@ -164,6 +167,10 @@ impl StepKind for ResourceStep {
             return StepObservation::Absent;
         }
         match attempt_object(ctx, handle) {
+            // The deletion can make a condition true, but the step must wait for the object's pods.
+            Ok(object) if ctx.stop_requested_at.is_some() && object["metadata"]["deletionTimestamp"].is_string() => {
+                StepObservation::Running { since: None, message: "the object is being deleted".into() }
+            }
             Ok(object) => create::unless_deleted(ctx, object, |object| evaluate_object(ctx, object)),
             Err(observation) => observation,
         }
