@@ -172,7 +172,7 @@ spec:
                 type: integer
               conditions:
                 default: []
-                description: Condition `Ready`, which is false if the next run can't be created or would fail immediately.
+                description: Condition `Ready`, which is false if the next run can't be created or would fail immediately. The operator validates the run when the schedule changes, but not when its `SoakTemplate` changes.
                 items:
                   description: Condition of an object, in the format of `metav1.Condition`.
                   properties:

@@ -176,7 +176,8 @@ pub struct SoakScheduleStatus {
     /// Generation of the spec that the status describes, or -1 if the schedule was not reconciled yet.
     #[serde(default = "unobserved")]
     pub observed_generation: i64,
-    /// Condition `Ready`, which is false if the next run can't be created or would fail immediately.
+    /// Condition `Ready`, which is false if the next run can't be created or would fail immediately. The operator
+    /// validates the run when the schedule changes, but not when its `SoakTemplate` changes.
     #[schemars(length(max = 4), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
     /// Active runs. At most 32 are listed.
