@@ -1019,7 +1019,7 @@ async fn recovery_waits_for_finalizer_of_deleted_target() {
     let recovery = json!({"objectRef": target, "successCondition": "true", "timeout": "6s"});
     inject(&namespace, "slow", json!({"target": target, "delete": {}, "recovery": recovery})).await;
     let status = wait_until(&namespace, "slow", InjectionPhase::Failed).await.status.unwrap();
-    assert!(status.message.contains("has not stopped yet"), "{}", status.message);
+    assert!(status.message.contains("may be shutting down"), "{}", status.message);
     namespace.apply(map(&[])).await;
 }
 

@@ -48,14 +48,16 @@ pub struct RecoveryWatch {
     started_at: Option<DateTime<Utc>>,
     unhealthy_at: Option<DateTime<Utc>>,
     healthy_since: Option<(Instant, DateTime<Utc>)>,
-    /// Time of the first check that found no target still shutting down.
-    stopped_at: Option<Instant>,
+    /// Time of the latest check that found a target still shutting down.
+    stopping_at: Option<Instant>,
+    have_targets_stopped: bool,
 }
 
 impl RecoveryWatch {
     /// Clears the time since which the system is healthy. Keeps the observation that the system was unhealthy.
     pub const fn forget_health(&mut self) {
         self.healthy_since = None;
+        self.have_targets_stopped = false;
     }
 }
 
@@ -185,15 +187,17 @@ pub async fn check_recovery(
         return RecoveryState::Unhealthy { message };
     }
     let (since, at) = *watch.healthy_since.get_or_insert_with(|| (Instant::now(), clock::now()));
-    // A system that the fault has not affected yet can still fail when the target stops.
-    if watch.unhealthy_at.is_none() && watch.stopped_at.is_none() && ctx.plan.is_some_and(|it| it.effect.is_none()) {
-        if let Some(state) = check_shutdowns(ctx, recovery, journal).await {
+    // A healthy system can still fail when a target stops.
+    if !watch.have_targets_stopped {
+        let has_reacted = watch.unhealthy_at.is_some() || ctx.plan.is_some_and(|plan| plan.effect.is_some());
+        if let Some(state) = check_shutdowns(ctx, recovery, journal, has_reacted).await {
+            watch.stopping_at = Some(Instant::now());
             return state;
         }
-        watch.stopped_at = Some(Instant::now());
+        watch.have_targets_stopped = true;
     }
-    let since = watch.stopped_at.map_or(since, |stopped_at| stopped_at.max(since));
-    if watch.unhealthy_at.is_some() || since.elapsed() >= MIN_HEALTHY_TIME.min(recovery.timeout.as_std() / 2) {
+    let unconfirmed_since = watch.unhealthy_at.is_none().then_some(since).max(watch.stopping_at);
+    if unconfirmed_since.is_none_or(|since| since.elapsed() >= MIN_HEALTHY_TIME) {
         RecoveryState::Healthy { at, unhealthy_at: watch.unhealthy_at }
     } else {
         RecoveryState::Unconfirmed { message: "the system is healthy; checking whether it stays healthy".into() }

@@ -1,5 +1,7 @@
 //! Finds targets that still work while they shut down. A healthy system proves no recovery until they have stopped.
 
+use std::ops::Range;
+
 use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
@@ -35,17 +37,21 @@ enum Shutdown<'a> {
     Deletion,
     /// The container with this ID has received a signal.
     Signal(&'a str),
+    /// The kubelet stops the container with this ID if its liveness probe has failed during the fault.
+    Liveness(&'a str),
     /// The kubelet replaces the container with this name, because its image has changed.
     Image(&'a str),
     /// A controller deletes pods of the workload.
     Pods,
 }
 
-/// Returns the state of the recovery if a target may still be shutting down.
+/// Returns the state of the recovery if a target may still be shutting down. Finalizers don't matter if the system `has_reacted` to
+/// the fault.
 pub(super) async fn check_shutdowns(
     ctx: &FaultContext<'_>,
     recovery: &SystemState,
     journal: &[JournalEntry],
+    has_reacted: bool,
 ) -> Option<RecoveryState> {
     for entry in journal {
         let Some(shutdown) = find_shutdown(entry) else { continue };
@@ -54,10 +60,13 @@ pub(super) async fn check_shutdowns(
             .object_condition
             .as_ref()
             .is_some_and(|(it, _)| (&it.kind, &it.name) == (&entry.target.kind, &entry.target.name));
-        if shutdown == Shutdown::Pods && reads_target && recovery.probe.is_none() {
+        if shutdown == Shutdown::Pods && reads_target && recovery.probe.is_none()
+            || shutdown == Shutdown::Deletion && has_reacted
+        {
             continue;
         }
-        let message = format!("{} has not stopped yet, so the fault may still affect the system", entry.target.title());
+        let message =
+            format!("{} may be shutting down, so the fault may still affect the system", entry.target.title());
         match is_shutting_down(ctx, entry, shutdown).await {
             // Finalizers have no grace period that limits the wait.
             Ok(true) if shutdown == Shutdown::Deletion => return Some(RecoveryState::Unhealthy { message }),
@@ -79,6 +88,7 @@ fn find_shutdown(entry: &JournalEntry) -> Option<Shutdown<'_>> {
         RevertAction::Helper(task) if ["term", "int", "quit"].iter().any(|name| task.arguments == ["signal", name]) => {
             Some(Shutdown::Signal(&task.container_id))
         }
+        RevertAction::Helper(task) if is_pod && !task.one_shot => Some(Shutdown::Liveness(&task.container_id)),
         RevertAction::Restore { .. } if is_workload => Some(Shutdown::Pods),
         RevertAction::Fields { fields, .. } => fields.iter().filter(|it| it.before != it.after).find_map(|field| {
             if is_pod {
@@ -103,6 +113,10 @@ async fn is_shutting_down(
         Shutdown::Signal(_) | Shutdown::Image(_) => {
             Ok(has_stopping_container(shutdown, &object.data, injected_at, clock::now()))
         }
+        Shutdown::Liveness(id) => Ok(entry.reverted_at.is_some_and(|reverted_at| {
+            may_have_failed_liveness(&object.data, id, injected_at..reverted_at)
+                && has_stopping_container(shutdown, &object.data, reverted_at, clock::now())
+        })),
         Shutdown::Pods => match has_stopping_pod(&target, &object).await {
             Err(failure) if failure.class == Class::Forbidden => {
                 Ok(is_in_grace_period(&object.data["spec"]["template"], injected_at, clock::now()))
@@ -132,18 +146,40 @@ async fn has_stopping_pod(target: &ObjectClient, workload: &DynamicObject) -> Re
 
 /// Returns whether the container that a fault stops is still ready. A container that outlasts the grace period of its pod has ignored the
 /// fault.
-fn has_stopping_container(shutdown: Shutdown<'_>, pod: &Value, injected_at: DateTime<Utc>, now: DateTime<Utc>) -> bool {
+fn has_stopping_container(shutdown: Shutdown<'_>, pod: &Value, since: DateTime<Utc>, now: DateTime<Utc>) -> bool {
     let is_target = |container: &Value| match shutdown {
-        Shutdown::Signal(id) => container["containerID"] == id,
+        Shutdown::Signal(id) | Shutdown::Liveness(id) => container["containerID"] == id,
         Shutdown::Image(name) => {
             let started_at = DateTime::<Utc>::deserialize(&container["state"]["running"]["startedAt"]);
-            container["name"] == name && started_at.is_ok_and(|at| at < injected_at)
+            container["name"] == name && started_at.is_ok_and(|at| at < since)
         }
         Shutdown::Deletion | Shutdown::Pods => false,
     };
     let lists = ["containerStatuses", "initContainerStatuses"].map(|field| pod["status"][field].as_array());
-    is_in_grace_period(pod, injected_at, now)
+    is_in_grace_period(pod, since, now)
         && lists.into_iter().flatten().flatten().any(|it| is_target(it) && it["ready"] == true)
+}
+
+/// Returns whether a fault has lasted long enough to fail the liveness probe of a container. The status of a pod doesn't show that the
+/// kubelet is stopping a container. A container whose readiness probe kept succeeding counts as alive.
+fn may_have_failed_liveness(pod: &Value, id: &str, fault: Range<DateTime<Utc>>) -> bool {
+    let find = |list: &str, field: &str, value: &str| {
+        pod.pointer(list)
+            .and_then(Value::as_array)
+            .and_then(|items| items.iter().find(|it| it[field] == value))
+            .unwrap_or(&Value::Null)
+    };
+    let name = find("/status/containerStatuses", "containerID", id)["name"].as_str().unwrap_or_default();
+    let container = find("/spec/containers", "name", name);
+    let seconds_to_fail = |probe: &str| {
+        let probe = &container[probe];
+        Some(probe["periodSeconds"].as_i64()?.saturating_mul(probe["failureThreshold"].as_i64()?.saturating_sub(1)))
+    };
+    let Some(liveness) = seconds_to_fail("livenessProbe") else { return false };
+    let ready_since = DateTime::<Utc>::deserialize(&find("/status/conditions", "type", "Ready")["lastTransitionTime"]);
+    let has_stayed_ready = seconds_to_fail("readinessProbe").is_some_and(|readiness| readiness <= liveness)
+        && ready_since.is_ok_and(|at| at < fault.start);
+    liveness <= (fault.end - fault.start).num_seconds() && !has_stayed_ready
 }
 
 fn is_in_grace_period(pod: &Value, since: DateTime<Utc>, now: DateTime<Utc>) -> bool {
@@ -190,6 +226,22 @@ mod tests {
                 ..JournalEntry::default()
             };
             assert_eq!(find_shutdown(&entry), expected, "{path}");
+        }
+    }
+
+    #[test]
+    fn long_fault_may_fail_liveness_probe_unless_pod_stays_ready() {
+        let at = |seconds| DateTime::UNIX_EPOCH + TimeDelta::seconds(seconds);
+        let probe = json!({"periodSeconds": 5, "failureThreshold": 3});
+        for (duration, ready_since, expected) in [(10, 11, true), (9, 11, false), (10, -60, false)] {
+            let pod = json!({
+                "spec": {"containers": [{"name": "db", "livenessProbe": probe, "readinessProbe": probe}]},
+                "status": {
+                    "containerStatuses": [{"name": "db", "containerID": "a"}],
+                    "conditions": [{"type": "Ready", "lastTransitionTime": at(ready_since)}],
+                },
+            });
+            assert_eq!(may_have_failed_liveness(&pod, "a", at(0)..at(duration)), expected);
         }
     }
 }

@@ -154,7 +154,7 @@ pub enum RecoveryState {
     Unhealthy {
         message: String,
     },
-    /// The system has been healthy since the fault, but the fault may still affect the system.
+    /// The system is healthy, but the fault may still affect the system.
     Unconfirmed {
         message: String,
     },
