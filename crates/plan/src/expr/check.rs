@@ -11,6 +11,7 @@ use super::{
     constants::check_constant,
     error::{Quoted, SourceLocation},
     functions::{self, CallStyle, Function},
+    operands::find_mistake,
     types::{Type, infer_binary},
     variables::{OwnedReference, closest_match},
 };
@@ -106,9 +107,9 @@ impl Checker<'_> {
             return Ok(*type_);
         }
         let name = name.trim_start_matches('.');
-        if self.variables.contains(name) {
+        if let Some(type_) = self.variables.type_of(name) {
             self.add_reference(name, None, false);
-            return Ok(if name == "item" { Type::String } else { Type::Dyn });
+            return Ok(type_);
         }
         if functions::TYPE_NAMES.contains(&name) {
             return Ok(Type::Type);
@@ -213,17 +214,10 @@ impl Checker<'_> {
             (name, [left, right]) if super::explain::is_operator(name) => {
                 let types = (self.infer(left, depth)?, self.infer(right, depth)?);
                 let result = infer_binary(name, types.0, types.1).map_err(|problem| self.type_error(expr, problem))?;
-                let hint = match types {
-                    (Type::Int, Type::Double) if has_division(left) => "",
-                    (Type::Double, Type::Int) if has_division(right) => "",
-                    _ if name == operators::DIVIDE && matches!(result, Type::Dyn | Type::Number) => {
-                        ", or int(a) / int(b) to drop it"
-                    }
-                    _ => return Ok(result),
-                };
-                let problem =
-                    format!("`/` drops the remainder if both numbers are whole; write double(a) / b to keep it{hint}");
-                Err(self.type_error(expr, problem))
+                match find_mistake(name, [(left, types.0), (right, types.1)], result) {
+                    Some(problem) => Err(self.type_error(expr, problem.to_owned())),
+                    None => Ok(result),
+                }
             }
             (name, _) => match functions::find_global(name) {
                 Some(function) => self.infer_function(expr, call, function, depth),
@@ -412,15 +406,5 @@ pub(super) fn qualified_name(expr: &IdedExpr) -> Option<String> {
         Expr::Ident(name) => Some(name.trim_start_matches('.').to_owned()),
         Expr::Select(select) if !select.test => Some(format!("{}.{}", qualified_name(&select.operand)?, select.field)),
         _ => None,
-    }
-}
-
-/// Returns whether an arithmetic expression contains a division.
-fn has_division(expr: &IdedExpr) -> bool {
-    let Expr::Call(call) = &expr.expr else { return false };
-    match call.func_name.as_str() {
-        operators::DIVIDE => true,
-        operators::ADD | operators::SUBSTRACT | operators::MULTIPLY => call.args.iter().any(has_division),
-        _ => false,
     }
 }

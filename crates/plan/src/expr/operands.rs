@@ -1,7 +1,8 @@
-//! Operators whose operands have different types. Two rules differ from standard CEL:
+//! Operators whose operands have different types. These rules differ from standard CEL:
 //!
 //! - Arithmetic accepts an int with a double, because the same JSON field can be `0` in one response and `0.9` in the next.
 //! - Comparing a parameter or a label with a number or a boolean is an error.
+//! - Ambiguous divisions and comparisons are errors. See [`find_mistake`].
 
 use cel::{
     DeclarationError, Env, ExecutionError,
@@ -126,4 +127,36 @@ fn reject_unequal_type<'b, 'v>(mut arguments: Arguments<'b, 'v>) -> FunctionResu
         return Err(ExecutionError::function_error("invalid comparison", hint));
     }
     Ok(value)
+}
+
+/// Returns a message if a valid operation would silently return an unexpected result for numbers.
+pub(super) fn find_mistake(
+    operator: &str,
+    [left, right]: [(&IdedExpr, Type); 2],
+    result: Type,
+) -> Option<&'static str> {
+    if operator == operators::DIVIDE && matches!(result, Type::Dyn | Type::Number) {
+        return Some(
+            "`/` drops the remainder if both numbers are whole; write double(a) / b to keep it, or int(a) / int(b) to drop it",
+        );
+    }
+    let is_ordering =
+        [operators::LESS, operators::LESS_EQUALS, operators::GREATER, operators::GREATER_EQUALS].contains(&operator);
+    [(left, right), (right, left)].into_iter().find_map(|((operand, type_), (other, other_type))| match type_ {
+        Type::Int if other_type == Type::Double && has_division(operand) => Some("`/` drops the remainder of integers; write double(a) / b to keep it"),
+        Type::String if is_ordering && is_string_field(operand) && (other_type == Type::Dyn || is_string_field(other)) => {
+            Some("parameters and labels are strings, so 10 is less than 9; write double(...) around both values to compare numbers, or string(...) to compare strings")
+        }
+        _ => None,
+    })
+}
+
+/// Returns whether an arithmetic expression contains a division.
+fn has_division(expr: &IdedExpr) -> bool {
+    let Expr::Call(call) = &expr.expr else { return false };
+    match call.func_name.as_str() {
+        operators::DIVIDE => true,
+        operators::ADD | operators::SUBSTRACT | operators::MULTIPLY => call.args.iter().any(has_division),
+        _ => false,
+    }
 }

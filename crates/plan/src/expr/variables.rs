@@ -1,10 +1,12 @@
 //! Variables that expressions can use, and references to them.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+
+use super::types::Type;
 
 /// Names of the variables that an expression can use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct VariableNames(BTreeSet<String>);
+pub struct VariableNames(BTreeMap<String, Type>);
 
 impl VariableNames {
     pub fn new<I>(names: I) -> Self
@@ -12,22 +14,33 @@ impl VariableNames {
         I: IntoIterator,
         I::Item: AsRef<str>,
     {
-        Self(names.into_iter().map(|name| name.as_ref().to_owned()).collect())
+        Self(names.into_iter().map(|name| (name.as_ref().to_owned(), Type::Dyn)).collect())
     }
 
     #[must_use]
     pub fn with(mut self, name: impl AsRef<str>) -> Self {
-        self.0.insert(name.as_ref().to_owned());
+        self.0.insert(name.as_ref().to_owned(), Type::Dyn);
         self
     }
 
+    /// Adds a variable that is a double or null.
+    #[must_use]
+    pub fn with_double(mut self, name: &str) -> Self {
+        self.0.insert(name.to_owned(), Type::Double);
+        self
+    }
+
+    pub(super) fn type_of(&self, name: &str) -> Option<Type> {
+        self.0.get(name).map(|type_| if name == "item" { Type::String } else { *type_ })
+    }
+
     pub fn contains(&self, name: &str) -> bool {
-        self.0.contains(name)
+        self.0.contains_key(name)
     }
 
     /// Returns the names in alphabetical order.
     pub fn iter(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(String::as_str)
+        self.0.keys().map(String::as_str)
     }
 }
 

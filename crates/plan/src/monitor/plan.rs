@@ -198,8 +198,11 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         .map_err(|(field, error)| PlanError::expression(format!("{path}.{}.{field}", source.kind()), &error))?;
     let with_subject = base.with(source.variable());
     // A Prometheus query returns a value, which the expression can change.
-    let value_variables =
-        if matches!(source, Source::Promql(_)) { with_subject.clone().with("value") } else { with_subject.clone() };
+    let value_variables = if matches!(source, Source::Promql(_)) {
+        with_subject.clone().with_double("value")
+    } else {
+        with_subject.clone()
+    };
     let value = value
         .as_deref()
         .map(|text| {
@@ -211,7 +214,7 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         })
         .transpose()?;
     let interval = interval.unwrap_or(DEFAULT_INTERVAL).max(Duration::from_secs(1));
-    let rule_variables = with_subject.with("value");
+    let rule_variables = with_subject.with_double("value");
     let alert_rules = if alerts.is_empty() { default_rules(&source) } else { alerts.clone() };
     let mut rules = alert_rules
         .iter()

@@ -285,3 +285,13 @@ fn comparison_of_item_with_number_is_rejected() {
     assert!(Condition::parse("item == 1", &variables).unwrap_err().to_string().contains("int(...)"));
     assert!(Condition::parse("[1].all(item, item == 1)", &variables).is_ok());
 }
+
+#[test]
+fn ordering_of_parameter_requires_conversion() {
+    for source in ["object.data.lag > params.count", "params.count <= params.image"] {
+        assert!(parse_error(source).contains("write double(...)"), "{source}");
+    }
+    for source in ["object.name > string(params.count)", "params.count < 'b'"] {
+        assert_eq!(parse_error(source), "no error");
+    }
+}
