@@ -119,6 +119,12 @@ fn is_on_current_cluster(monitor: &MonitorPlan, roles: &BTreeMap<String, String>
 /// Resolves the alerts about clusters that their monitors no longer observe after a swap of roles. They must not fail later cycles.
 pub(super) fn resolve_obsolete_alerts(plan: &Plan, status: &mut SoakRunStatus, context: &mut Context<'_>) {
     let (roles, Some(alerts)) = (&status.roles, &mut status.alerts) else { return };
+    // Earlier outages of a monitor's new cluster must not count as failures of the monitor.
+    for monitor in plan.monitors.iter().filter(|it| it.cluster.as_ref().is_some_and(|name| roles.contains_key(name))) {
+        let failure = latest_failure(alerts, &monitor.name).filter(|alert| alert.resolved_at.is_none());
+        let since = failure.map_or(context.now, |alert| alert.since);
+        add_failed_time(alerts, &monitor.name, since..context.now);
+    }
     alerts.items.retain_mut(|alert| {
         let monitor = plan.monitors.iter().find(|monitor| monitor.name == alert.monitor);
         let is_obsolete =
@@ -444,7 +450,7 @@ pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<Monitor
     let (alerts, last) = (status.alerts.as_ref()?, status.recent_cycles.last()?);
     let end = last.started_at + TimeDelta::milliseconds(last.duration_milliseconds);
     let gap = |monitor: &MonitorPlan| {
-        let latest = alerts.items.iter().rfind(|it| it.monitor == monitor.name && it.alert == reason::MONITOR_FAILED);
+        let latest = latest_failure(alerts, &monitor.name);
         let current = latest
             .filter(|it| it.resolved_at.is_none())
             .map_or(0, |it| failed_milliseconds(alerts, &monitor.name, it.since..end));
@@ -473,6 +479,10 @@ fn failed_milliseconds(alerts: &Alerts, monitor: &str, period: Range<DateTime<Ut
     let counted_until = alerts.monitors.iter().find(|it| it.name == monitor).and_then(|it| it.failed_until);
     let from = counted_until.map_or(period.start, |at| at.max(period.start));
     alerts.first_cycle_at.map_or(0, |first| (period.end - from.max(first)).num_milliseconds().max(0))
+}
+
+fn latest_failure<'a>(alerts: &'a Alerts, monitor: &str) -> Option<&'a Alert> {
+    alerts.items.iter().rfind(|alert| alert.monitor == monitor && alert.alert == reason::MONITOR_FAILED)
 }
 
 fn add_failed_time(alerts: &mut Alerts, monitor: &str, period: Range<DateTime<Utc>>) {

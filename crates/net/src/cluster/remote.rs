@@ -22,7 +22,7 @@ use super::{
     client::{Account, connect_restricted},
     confirm::{Confirmation, retry_until_confirmed},
     connections::{ConnectionHealth, KubeconfigRef, SharedState, lock, wake_users},
-    error::{ApiFailure, Class, classify},
+    error::{ApiFailure, Class, DeadlineExceeded, classify},
     kubeconfig,
     object::is_path_segment,
     pods::AbortOnDrop,
@@ -79,6 +79,21 @@ struct Connection {
 }
 
 impl Connection {
+    /// Returns an error if the API server can't reach its storage. Such a server still returns its version and denies requests.
+    async fn check_storage(&self) -> Result<(), ApiFailure> {
+        let mut request = http::Request::default();
+        *request.uri_mut() = http::Uri::from_static("/readyz");
+        match timeout(CHECK_TIMEOUT, self.client.request_text(request)).await {
+            Ok(Err(kube::Error::Api(status))) if status.message.contains("[-]etcd") => {
+                Err(ApiFailure::definite(Class::Transient, "the API server can't reach etcd"))
+            }
+            Err(_) => {
+                Err(ApiFailure::definite(Class::Transient, DeadlineExceeded(CHECK_TIMEOUT.as_secs()).to_string()))
+            }
+            Ok(_) => Ok(()),
+        }
+    }
+
     /// Returns the identity of the cluster. A denial is confirmed unless the server is `ready`.
     async fn identity(&self, ready: bool) -> Result<String, ApiFailure> {
         let namespaces: Api<Namespace> = Api::all(self.client.clone());
@@ -89,7 +104,9 @@ impl Connection {
                 let uid = namespace.and_then(|namespace| namespace.metadata.uid).filter(|uid| is_path_segment(uid));
                 Ok(uid.map_or_else(|| self.endpoint.clone(), |uid| format!("uid:{uid},{}", self.endpoint)))
             }
-            Err(failure) if failure.class == Class::Forbidden => Ok(self.endpoint.clone()),
+            Err(failure) if failure.class == Class::Forbidden => {
+                self.check_storage().await.map(|()| self.endpoint.clone())
+            }
             Err(failure) if failure.class.is_transient() => Err(failure),
             Err(failure) => {
                 Err(ApiFailure { message: format!("failed to read the namespace kube-system: {failure}"), ..failure })

@@ -415,3 +415,15 @@ fn alert_with_duration_does_not_fire_from_state_of_hanging_cluster() {
         assert_eq!(world.alerts(), expected);
     }
 }
+
+#[test]
+fn outage_before_swap_is_not_gap_of_monitor() {
+    let mut world = start_with_roles(
+        json!([{"name": "m", "cluster": "primary", "resource": {"apiVersion": "v1", "kind": "ConfigMap", "name": "q"}}]),
+    );
+    let cluster = soak_plan::ClusterObservation { reachable: true, outage: Some(at(1)..at(60)), ..Default::default() };
+    world.clusters.insert("hub-b".into(), cluster);
+    world.evaluate_subjects(3_600, 0, &[("hub-a/q", 1.0)]);
+    world.evaluate_subjects(3_601, 0, &[("hub-b/q", 1.0)]);
+    assert_eq!((world.status().role_swaps, world.alert_status().monitors[0].failed_milliseconds), (1, 0));
+}
