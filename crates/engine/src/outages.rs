@@ -21,7 +21,7 @@ const USUAL_START_TIME: TimeDelta = TimeDelta::seconds(5);
 const START_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 
 /// Time that kubelets and controllers can need to reconnect after an outage of the API server.
-const RECONNECT_TIME: TimeDelta = TimeDelta::minutes(1);
+pub(super) const RECONNECT_TIME: TimeDelta = TimeDelta::minutes(1);
 
 /// Records an outage in the current phase. Extends the deadlines by the time during which the operator could not start steps.
 pub(super) fn record(

@@ -480,6 +480,9 @@ impl InjectionReconciler<'_> {
         let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);
         let mut recovery_watch: RecoveryWatch = self.cache.take_health();
         let mut recovery = faults::check_recovery(&context, &self.status().journal, &mut recovery_watch).await;
+        if std::mem::take(&mut recovery_watch.had_outage) {
+            self.cache.record_interruption();
+        }
         // Until the effect appears, a healthy system doesn't prove a recovery.
         if self.status().phase != InjectionPhase::Recovering {
             recovery_watch.forget_health();

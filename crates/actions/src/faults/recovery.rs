@@ -51,6 +51,8 @@ pub struct RecoveryWatch {
     /// Time of the latest check that found a target still shutting down.
     stopping_at: Option<Instant>,
     have_targets_stopped: bool,
+    /// Whether slow requests have delayed a check. The caller resets this field.
+    pub had_outage: bool,
 }
 
 impl RecoveryWatch {
@@ -139,31 +141,10 @@ pub async fn check_recovery(
     watch: &mut RecoveryWatch,
 ) -> RecoveryState {
     let Some(recovery) = ctx.plan.and_then(|plan| plan.recovery.as_ref()) else { return RecoveryState::Unknown };
-    let is_outdated = watch.lease.as_ref().is_some_and(Lease::is_outdated);
-    // During and after an outage, the watch can have an old object. The operator notices an outage of another cluster only later.
-    let may_be_outdated = is_outdated
-        || ctx.cluster.is_remote
-        || ctx.cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME);
-    let requested_at = Instant::now();
     if let Some((resource, _)) = &recovery.object_condition
-        && may_be_outdated
-        && let Err(failure) = async { resolve(ctx, resource).await?.refresh().await }.await
+        && let Err(state) = refresh_object(ctx, resource, watch).await
     {
-        ctx.cluster.check_connection();
-        let has_watch = ctx.cluster.is_remote && !is_outdated;
-        match failure.class {
-            Class::Forbidden | Class::AdmissionDenied => return RecoveryState::Unreadable { message: failure.message },
-            Class::Transient if !ctx.cluster.is_remote => {
-                return RecoveryState::Unreadable { message: failure.message };
-            }
-            // A server that throttles new requests still serves its watches.
-            Class::Transient if has_watch && !failure.ambiguous => {}
-            _ => return RecoveryState::Unhealthy { message: failure.message },
-        }
-    }
-    // A cluster that hangs counts as unreachable, and the fault can be the cause.
-    if ctx.cluster.is_remote && requested_at.elapsed() > SLOW_READ && watch.healthy_since.is_none() {
-        watch.unhealthy_at = Some(clock::now());
+        return state;
     }
     let started_at = *watch.started_at.get_or_insert_with(clock::now);
     let problem = match check_conditions(ctx, recovery, &mut watch.lease, Absence::Fails).await {
@@ -190,7 +171,10 @@ pub async fn check_recovery(
     // A healthy system can still fail when a target stops.
     if !watch.have_targets_stopped {
         let has_reacted = watch.unhealthy_at.is_some() || ctx.plan.is_some_and(|plan| plan.effect.is_some());
-        if let Some(state) = check_shutdowns(ctx, recovery, journal, has_reacted).await {
+        let requested_at = Instant::now();
+        let shutdown = check_shutdowns(ctx, recovery, journal, has_reacted).await;
+        watch.had_outage = requested_at.elapsed() > SLOW_READ;
+        if let Some(state) = shutdown {
             watch.stopping_at = Some(Instant::now());
             return state;
         }
@@ -201,6 +185,42 @@ pub async fn check_recovery(
         RecoveryState::Healthy { at, unhealthy_at: watch.unhealthy_at }
     } else {
         RecoveryState::Unconfirmed { message: "the system is healthy; checking whether it stays healthy".into() }
+    }
+}
+
+/// Reads the object directly if its watch may be outdated.
+///
+/// # Errors
+///
+/// Returns the state of the recovery if the current object is unknown.
+async fn refresh_object(
+    ctx: &FaultContext<'_>,
+    resource: &ResourceRef,
+    watch: &mut RecoveryWatch,
+) -> Result<(), RecoveryState> {
+    let is_outdated = watch.lease.as_ref().is_some_and(Lease::is_outdated);
+    // During and after an outage, the watch can have an old object. The operator notices an outage of another cluster only later.
+    let may_be_outdated = is_outdated
+        || ctx.cluster.is_remote
+        || ctx.cluster.pods.interrupted_at().is_some_and(|at| clock::now() < at + CATCH_UP_TIME);
+    if !may_be_outdated {
+        return Ok(());
+    }
+    let requested_at = Instant::now();
+    let result = async { resolve(ctx, resource).await?.refresh().await }.await;
+    // A cluster that hangs counts as unreachable, and the fault can be the cause.
+    let has_hung = ctx.cluster.is_remote && requested_at.elapsed() > SLOW_READ;
+    if has_hung {
+        (watch.healthy_since, watch.unhealthy_at) = (None, Some(clock::now()));
+    }
+    let Err(ApiFailure { class, message, ambiguous }) = result else { return Ok(()) };
+    ctx.cluster.check_connection();
+    match class {
+        Class::Forbidden | Class::AdmissionDenied => Err(RecoveryState::Unreadable { message }),
+        Class::Transient if !ctx.cluster.is_remote => Err(RecoveryState::Unreadable { message }),
+        // A server that throttles new requests still serves its watches.
+        Class::Transient if !(is_outdated || ambiguous || has_hung) => Ok(()),
+        _ => Err(RecoveryState::Unhealthy { message }),
     }
 }
 

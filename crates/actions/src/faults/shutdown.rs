@@ -71,7 +71,7 @@ pub(super) async fn check_shutdowns(
             // Finalizers have no grace period that limits the wait.
             Ok(true) if shutdown == Shutdown::Deletion => return Some(RecoveryState::Unhealthy { message }),
             Ok(true) => return Some(RecoveryState::Unconfirmed { message }),
-            Err(failure) if failure.class == Class::Transient => {
+            Err(failure) if !matches!(failure.class, Class::NotFound | Class::Forbidden) => {
                 return Some(RecoveryState::Unreadable { message: failure.message });
             }
             _ => {}

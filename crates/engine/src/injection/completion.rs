@@ -3,6 +3,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{InjectionMachine, ObjectEventType, REVERT_FAILURE_TIME, is_immediate};
+use crate::outages::RECONNECT_TIME;
 use crate::set_condition;
 use soak_api::{
     ConditionStatus, FailureInjectionStatus, condition,
@@ -192,9 +193,10 @@ impl InjectionMachine<'_> {
             RecoveryState::Unhealthy { message }
             | RecoveryState::Unconfirmed { message }
             | RecoveryState::Unreadable { message } => message.clone(),
+            RecoveryState::Healthy { .. } => "the system recovered too late, or its cluster did not respond".into(),
             // The latest message remains until the next check.
             _ if self.status.reason == reason::RECOVERING => self.status.message.clone(),
-            _ => String::new(),
+            RecoveryState::Unknown => String::new(),
         };
         // The system can have recovered while the operator could not check it.
         let latest = self.observations.interrupted_at.map_or(deadline, |at| deadline.max(at + CATCH_UP_TIME));
@@ -271,6 +273,9 @@ impl InjectionMachine<'_> {
                 "the system was already healthy when the effect appeared".into()
             }
             None if self.has_noticed_lost_target_late() => "the operator noticed the end of the fault too late".into(),
+            None if self.may_have_waited_for_reconnect() => {
+                "an outage of the API server may have delayed the controllers".into()
+            }
             None => return String::new(),
         };
         format!("; the time to recover is unknown, because {cause}")
@@ -318,6 +323,15 @@ impl InjectionMachine<'_> {
             && status.revert_started_at.is_some_and(|at| at <= interrupted_at + MAX_CHECK_GAP);
         let until_loss = status.injected_at.zip(status.reverted_at).filter(|_| has_lost_target);
         periods.into_iter().chain([until_loss]).flatten().any(is_delayed)
+    }
+
+    /// Returns whether the recovery was slow, and has started during or soon after an outage of the operator's API server.
+    fn may_have_waited_for_reconnect(&self) -> bool {
+        let end = if let RecoveryState::Healthy { at, .. } = self.observations.recovery { at } else { self.now };
+        let times = self.status.reverted_at.zip(self.observations.reconnected_at);
+        times.is_some_and(|(start, reconnected_at)| {
+            start < reconnected_at + RECONNECT_TIME && start + MAX_CHECK_GAP < end
+        })
     }
 
     /// Returns whether the system has recovered while the operator could not check it.

@@ -182,6 +182,8 @@ pub struct InjectionObservations {
     pub recovery: RecoveryState,
     /// Latest time at which the operator was not running or could not watch its cluster.
     pub resumed_at: Option<DateTime<Utc>>,
+    /// End of the latest outage of the operator's API server.
+    pub reconnected_at: Option<DateTime<Utc>>,
     /// Time of the latest failure of a required request, or `resumed_at` if that is later.
     pub interrupted_at: Option<DateTime<Utc>>,
     /// Description of another injection whose fault affected a target during the recovery, see [`find_overlap`](super::find_overlap).

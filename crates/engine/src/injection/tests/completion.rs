@@ -795,3 +795,16 @@ fn aborted_injection_fails_if_deletion_of_one_target_has_failed() {
         assert!(world.decide(&observations).status.failure_message.contains("internal error"), "{kind}");
     }
 }
+
+#[test]
+fn slow_recovery_soon_after_outage_is_not_measured() {
+    let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
+    world.healthy = false;
+    world.settle_after(TimeDelta::seconds(10));
+    for (since_outage, duration, is_measured) in [(30, 6, false), (30, 5, true), (60, 6, true)] {
+        let recovery = RecoveryState::Healthy { at: world.now + TimeDelta::seconds(duration), unhealthy_at: None };
+        let reconnected_at = Some(world.now - TimeDelta::seconds(since_outage));
+        let status = world.decide(&InjectionObservations { recovery, reconnected_at, ..Default::default() }).status;
+        assert_eq!(status.time_to_recover_seconds.is_some(), is_measured, "{}", status.message);
+    }
+}
