@@ -20,7 +20,7 @@ const USUAL_START_TIME: TimeDelta = TimeDelta::seconds(5);
 /// Maximum time to wait for a step to start after a timeout has expired.
 const START_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 
-/// Time that kubelets and controllers can need to reconnect after an outage of the API server.
+/// Time that kubelets and controllers may need to reconnect after an outage of the API server.
 pub(super) const RECONNECT_TIME: TimeDelta = TimeDelta::minutes(1);
 
 /// Records an outage in the current phase. Extends the deadlines by the time during which the operator could not start steps.
@@ -139,7 +139,7 @@ impl UnfinishedStep<'_> {
         has_failed_request || needs_cluster && self.has_cluster_outage(context)
     }
 
-    /// Returns whether the step is slow, and has started soon after an outage of the operator's API server.
+    /// Returns whether the step started soon after an outage of the operator's API server and is slow.
     fn may_wait_for_reconnect(&self, context: &Context<'_>) -> bool {
         let needs_controllers = !self.plan.action.is_internal() && !matches!(self.plan.action, Action::Http(_));
         let times = self.status.started_at.zip(context.observations.interrupted_at);

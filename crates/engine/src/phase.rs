@@ -25,7 +25,7 @@ use soak_plan::{
 /// Maximum time that the end of a phase waits for the state of a background step.
 const OBSERVATION_TIMEOUT: TimeDelta = TimeDelta::seconds(15);
 
-/// Part of the message of a timeout that an outage may have caused.
+/// Text to add to a timeout message if an outage may have caused the timeout.
 const OUTAGE_NOTE: &str = "; the operator was down or its requests failed for a part of this time";
 
 /// Data of the current section that its phases need.

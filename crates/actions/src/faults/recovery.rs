@@ -37,7 +37,7 @@ use soak_plan::{
 /// Time for which a system must be healthy if it was never unhealthy after the fault. Its controller may not have noticed the fault yet.
 const MIN_HEALTHY_TIME: Duration = Duration::from_secs(3);
 
-/// Time after which a read of the object counts as an outage.
+/// Duration above which a read of the object counts as an outage.
 const SLOW_READ: Duration = Duration::from_secs(4);
 
 /// State between two checks. If it is lost, the system must be healthy for [`MIN_HEALTHY_TIME`] again.
@@ -208,7 +208,7 @@ async fn refresh_object(
     }
     let requested_at = Instant::now();
     let result = async { resolve(ctx, resource).await?.refresh().await }.await;
-    // A cluster that hangs counts as unreachable, and the fault can be the cause.
+    // A cluster that hangs counts as unreachable, and the fault may have caused the hang.
     let has_hung = ctx.cluster.is_remote && requested_at.elapsed() > SLOW_READ;
     if has_hung {
         (watch.healthy_since, watch.unhealthy_at) = (None, Some(clock::now()));

@@ -1,4 +1,4 @@
-//! Finds targets that still work while they shut down. A healthy system proves no recovery until they have stopped.
+//! Finds targets that still work while they shut down. The operator confirms a recovery only after these targets have stopped.
 
 use std::ops::Range;
 
@@ -45,8 +45,8 @@ enum Shutdown<'a> {
     Pods,
 }
 
-/// Returns the state of the recovery if a target may still be shutting down. Finalizers don't matter if the system `has_reacted` to
-/// the fault.
+/// Returns the state of the recovery if a target may still be shutting down. Ignores finalizers if `has_reacted` is true, which
+/// means that the system has already reacted to the fault.
 pub(super) async fn check_shutdowns(
     ctx: &FaultContext<'_>,
     recovery: &SystemState,
@@ -80,7 +80,8 @@ pub(super) async fn check_shutdowns(
     None
 }
 
-/// Returns how a fault stops its target, if the target can outlast the fault. A deleted pod has stopped when the fault counts as injected.
+/// Returns how a fault stops its target, or `None` if there is no shutdown to wait for. For example, a deleted pod has already stopped
+/// by the time the fault counts as injected.
 fn find_shutdown(entry: &JournalEntry) -> Option<Shutdown<'_>> {
     let (is_pod, is_workload) = (entry.target.kind == "Pod", entry.target.api_version == "apps/v1");
     match &entry.revert {

@@ -33,7 +33,7 @@ pub(super) fn coerce_all_to_strings(value: Option<&mut Value>) {
     }
 }
 
-/// Converts each field of `rendered` that is a string in `template` with [`coerce_to_string`].
+/// Applies [`coerce_to_string`] to each field of `rendered` that is a string in `template`.
 pub(crate) fn restore_strings(template: &Value, rendered: &mut Value) {
     match (template, rendered) {
         (Value::String(_), rendered) => coerce_to_string(rendered),

@@ -46,7 +46,7 @@ pub enum DeleteResult {
     Failed { message: String },
 }
 
-/// Deletes an object with the run's service account, if this run created it not later than in the cycle of `status`.
+/// Deletes an object with the run's service account, if this run created the object in the cycle of `status` or earlier.
 pub async fn delete_tracked_object(
     cluster: &Cluster,
     run: &RunIdentity,

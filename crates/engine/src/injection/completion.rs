@@ -22,7 +22,7 @@ pub(super) const MAX_CHECK_GAP: TimeDelta = TimeDelta::seconds(5);
 /// Time after the deadline within which the operator reverts a fault, unless its requests fail (L2).
 const MAX_REVERT_DELAY: TimeDelta = TimeDelta::seconds(10);
 
-/// Time after `recovery.timeout` for which the operator waits if it can't read or confirm the health of the system.
+/// Additional time to wait after `recovery.timeout` if the operator can't read or confirm the health of the system.
 const UNKNOWN_HEALTH_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
 
 /// Returns the message of a journal entry with the name of its target.
@@ -198,9 +198,9 @@ impl InjectionMachine<'_> {
             _ if self.status.reason == reason::RECOVERING => self.status.message.clone(),
             RecoveryState::Unknown => String::new(),
         };
-        // The system can have recovered while the operator could not check it.
+        // The system may have recovered while the operator could not check it.
         let latest = self.observations.interrupted_at.map_or(deadline, |at| deadline.max(at + CATCH_UP_TIME));
-        // After a late effect, the checks need some seconds to confirm that the system stays healthy.
+        // After a late effect, the checks need a few seconds to confirm that the system stays healthy.
         let checks_started_at = self.status.reverted_at.filter(|_| self.has_waited_for_effect());
         let latest = checks_started_at.map_or(latest, |at| latest.max(at + MAX_CHECK_GAP));
         let is_known = match self.observations.recovery {
@@ -325,7 +325,7 @@ impl InjectionMachine<'_> {
         periods.into_iter().chain([until_loss]).flatten().any(is_delayed)
     }
 
-    /// Returns whether the recovery was slow, and has started during or soon after an outage of the operator's API server.
+    /// Returns whether the recovery was slow and started during or soon after an outage of the operator's API server.
     fn may_have_waited_for_reconnect(&self) -> bool {
         let end = if let RecoveryState::Healthy { at, .. } = self.observations.recovery { at } else { self.now };
         let times = self.status.reverted_at.zip(self.observations.reconnected_at);

@@ -311,7 +311,7 @@ fn take_missed_conditions<'a>(
     context: &mut Context<'_>,
 ) -> Vec<(&'a usize, &'a (String, ActiveCondition))> {
     let Some(latest) = observation.ended_conditions.values().map(|(_, it)| it.until).max() else { return Vec::new() };
-    // While a cluster hangs, its watches keep their last state. A condition can then seem to last for `for`, although it has ended.
+    // While a cluster hangs, its watches keep their last state. A condition that has ended can then seem to reach its `for` duration.
     let due_at = |rule: usize, condition: &ActiveCondition| {
         let hold_duration = monitor.rules.get(rule)?.hold_duration;
         (!hold_duration.is_zero()).then(|| condition.since + hold_duration.as_chrono())
@@ -473,7 +473,7 @@ pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<Monitor
     Some(MonitorGap { is_long: percent >= 50, message })
 }
 
-/// Returns the part of a monitor's failure that the status doesn't count yet. The time before the first cycle doesn't count, because the
+/// Returns a monitor's failed time that the status doesn't include yet. The time before the first cycle doesn't count, because the
 /// setup can install the system.
 fn failed_milliseconds(alerts: &Alerts, monitor: &str, period: Range<DateTime<Utc>>) -> i64 {
     let counted_until = alerts.monitors.iter().find(|it| it.name == monitor).and_then(|it| it.failed_until);

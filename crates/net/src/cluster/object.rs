@@ -118,8 +118,8 @@ impl ObjectClient {
         self.delete_with(uid, DeleteParams { grace_period_seconds: grace_seconds, ..DeleteParams::background() }).await
     }
 
-    /// Deletes the object like [`Self::delete_by_uid`], but a workload remains until its pods are deleted. Other kinds don't wait for
-    /// their dependents, because a custom controller can keep recreating them.
+    /// Deletes the object like [`Self::delete_by_uid`], but a workload remains until its pods are deleted. Doesn't wait for the
+    /// dependents of other kinds, because a custom controller can keep recreating them.
     pub async fn delete_with_pods(&self, uid: &str) -> Result<(), ApiFailure> {
         let resource = &self.kind.resource;
         let has_pods =

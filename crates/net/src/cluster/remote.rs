@@ -43,7 +43,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum duration of a check.
 pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time by which a successful check must be slower than the previous one to count as an outage. A constant latency is not an outage.
+/// Increase in duration over the previous check above which a successful check counts as an outage.
+/// A constant latency is not an outage.
 const SLOW_CHECK: Duration = Duration::from_secs(2);
 /// Maximum length of a server's version in bytes.
 const MAX_VERSION: usize = 64;
@@ -238,7 +239,7 @@ impl ConnectionTask {
                 self.publish((&connection.client, identity.as_str(), requests));
                 connection.published_identity = Some(identity);
             }
-            // Admission doesn't apply to reads, so a gateway has rejected the credentials.
+            // Admission doesn't apply to reads, so this error means that a gateway has rejected the credentials.
             Err(failure) if failure.class == Class::AdmissionDenied => {
                 return unhealthy(reason::UNAUTHORIZED, &failure.message);
             }

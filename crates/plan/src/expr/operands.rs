@@ -115,7 +115,7 @@ fn is_string_field(expr: &IdedExpr) -> bool {
 ///
 /// # Errors
 ///
-/// Returns an error if the argument is a number, a boolean, or a list that starts with one.
+/// Returns an error if the argument is a number, a boolean, or a list whose first item is a number or a boolean.
 fn reject_unequal_type<'b, 'v>(mut arguments: Arguments<'b, 'v>) -> FunctionResult<'b, 'v> {
     let value = arguments.pop().ok_or(ExecutionError::MissingArgumentOrTarget)?;
     let first = value.downcast_ref::<CelList>().and_then(|list| list.inner().first());
@@ -145,7 +145,7 @@ pub(super) fn find_mistake(
     [(left, right), (right, left)].into_iter().find_map(|((operand, type_), (other, other_type))| match type_ {
         Type::Int if other_type == Type::Double && has_division(operand) => Some("`/` drops the remainder of integers; write double(a) / b to keep it"),
         Type::String if is_ordering && is_string_field(operand) && (other_type == Type::Dyn || is_string_field(other)) => {
-            Some("parameters and labels are strings, so 10 is less than 9; write double(...) around both values to compare numbers, or string(...) to compare strings")
+            Some("parameters and labels are strings, so '10' is less than '9'; write double(...) around both values to compare numbers, or string(...) to compare strings")
         }
         _ => None,
     })
