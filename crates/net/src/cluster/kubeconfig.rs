@@ -78,6 +78,14 @@ pub async fn read(text: &[u8], networks: &Networks) -> Result<Config, InvalidKub
     if user_bytes + config.cluster_url.to_string().len() > MAX_USER_BYTES {
         return Err(InvalidKubeconfig(format!("the user and the server must have at most {MAX_USER_BYTES} bytes")));
     }
+    // The client panics in the next two cases.
+    let user = serde_json::to_value(&config.auth_info).unwrap_or_default();
+    if user["token"].as_str().is_some_and(|token| http::HeaderValue::from_str(token).is_err()) {
+        return Err(bad("token must not contain line breaks or other control characters"));
+    }
+    if !matches!(config.cluster_url.scheme_str(), Some("https" | "http")) {
+        return Err(bad("server must start with https:// or http://"));
+    }
     let host = config.cluster_url.host().unwrap_or_default();
     networks.check_host(host).map_err(|refused| InvalidKubeconfig(format!("server: {refused}")))?;
     Ok(config)
@@ -187,6 +195,8 @@ mod tests {
             (kubeconfig("https://127.0.0.1:6443", "", &format!("token: {CANARY}")), "denied network"),
             (kubeconfig("https://[::ffff:169.254.169.254]", "", &format!("token: {CANARY}")), "denied network"),
             (kubeconfig(good, "", "token: a").replace("{name: u,", "{name: v,"), "the user of the current context"),
+            (kubeconfig(good, "", &format!(r#"token: "{CANARY}\n""#)), "line breaks"),
+            (kubeconfig("192.0.2.7:6443", "", "token: a"), "https://"),
             (format!("users: {CANARY}"), "not a kubeconfig"),
             (
                 format!("apiVersion: v1\nkind: Config\nusers: [{{name: u, user: {{token: {CANARY}}}}}]"),

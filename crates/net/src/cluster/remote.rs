@@ -324,7 +324,8 @@ impl ConnectionTask {
         let config = kubeconfig::read(&text, &self.networks).await.map_err(|error| bad(&error.to_string()))?;
         let endpoint = endpoint_identity(&config);
         // The error of the client could quote credentials.
-        let client = connect_restricted(&config, &self.networks).map_err(|_| bad("invalid certificate or key"))?;
+        let client = connect_restricted(&config, &self.networks)
+            .map_err(|_| bad("invalid certificate or key, or invalid `tls-server-name` or `as`"))?;
         Ok(Some(Connection { digest, client, endpoint, published_identity: None }))
     }
 
