@@ -1,6 +1,7 @@
 //! Maintains the connection to another cluster: watches the Secret with its kubeconfig, creates clients and checks the API server.
 
 use std::{
+    convert::Infallible,
     fmt::Write,
     ops::Range,
     sync::{Arc, LazyLock},
@@ -197,7 +198,10 @@ impl ConnectionTask {
             let mut pause = Duration::MAX;
             if let Some(connection) = &mut connected {
                 let (began, is_published) = (Instant::now(), connection.published_identity.is_some());
-                let health = self.check(connection, &check).await;
+                let health = tokio::select! {
+                    health = self.check(connection, &check) => health,
+                    never = self.report_hang(&history) => match never {},
+                };
                 let health = history.record(health, began.elapsed(), clock::now());
                 let is_reachable = health.is_reachable;
                 let has_returned = is_reachable && health.outage.as_ref().map(|it| it.end) == health.checked_at;
@@ -246,6 +250,15 @@ impl ConnectionTask {
             Err(failure) => return unhealthy(reason::UNREACHABLE, &failure.message),
         }
         health
+    }
+
+    /// Reports an outage as soon as a check is slow. When the server responds again, a step can finish before the check does.
+    async fn report_hang(&self, history: &CheckHistory) -> Infallible {
+        tokio::time::sleep(history.latency + SLOW_CHECK).await;
+        if let Some(checked_at) = history.checked_at.filter(|_| history.failures == 0) {
+            lock(&self.state).health.outage = Some(checked_at..clock::now());
+        }
+        std::future::pending().await
     }
 
     async fn acquire_permit(&self) -> FairPermit {
