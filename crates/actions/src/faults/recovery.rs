@@ -40,6 +40,9 @@ const MIN_HEALTHY_TIME: Duration = Duration::from_secs(3);
 /// Duration above which a read of the object counts as an outage.
 const SLOW_READ: Duration = Duration::from_secs(4);
 
+/// Time after which the operator checks the health again, because a target can have stopped since the last check.
+const MAX_HEALTH_AGE: Duration = Duration::from_secs(1);
+
 /// State between two checks. If it is lost, the system must be healthy for [`MIN_HEALTHY_TIME`] again.
 #[derive(Default)]
 pub struct RecoveryWatch {
@@ -48,7 +51,7 @@ pub struct RecoveryWatch {
     started_at: Option<DateTime<Utc>>,
     unhealthy_at: Option<DateTime<Utc>>,
     healthy_since: Option<(Instant, DateTime<Utc>)>,
-    /// Time of the latest check that found a target still shutting down.
+    /// Latest time at which a target may still have been shutting down.
     stopping_at: Option<Instant>,
     have_targets_stopped: bool,
     /// Whether slow requests have delayed a check. The caller resets this field.
@@ -174,8 +177,10 @@ pub async fn check_recovery(
         let requested_at = Instant::now();
         let shutdown = check_shutdowns(ctx, recovery, journal, has_reacted).await;
         watch.had_outage = requested_at.elapsed() > SLOW_READ;
-        if let Some(state) = shutdown {
+        if shutdown.is_some() || watch.stopping_at.is_some() || requested_at.elapsed() > MAX_HEALTH_AGE {
             watch.stopping_at = Some(Instant::now());
+        }
+        if let Some(state) = shutdown {
             return state;
         }
         watch.have_targets_stopped = true;

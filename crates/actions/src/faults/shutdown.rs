@@ -30,6 +30,8 @@ use soak_net::{
 };
 use soak_plan::injection::{RecoveryState, SystemState};
 
+const STATUS_LISTS: &[&str] = &["containerStatuses", "initContainerStatuses"];
+
 /// Way in which a fault stops its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Shutdown<'a> {
@@ -114,10 +116,9 @@ async fn is_shutting_down(
         Shutdown::Signal(_) | Shutdown::Image(_) => {
             Ok(has_stopping_container(shutdown, &object.data, injected_at, clock::now()))
         }
-        Shutdown::Liveness(id) => Ok(entry.reverted_at.is_some_and(|reverted_at| {
-            may_have_failed_liveness(&object.data, id, injected_at..reverted_at)
-                && has_stopping_container(shutdown, &object.data, reverted_at, clock::now())
-        })),
+        Shutdown::Liveness(id) => Ok(entry
+            .reverted_at
+            .is_some_and(|end| may_be_stopped_by_probe(&object.data, id, injected_at..end, clock::now()))),
         Shutdown::Pods => match has_stopping_pod(&target, &object).await {
             Err(failure) if failure.class == Class::Forbidden => {
                 Ok(is_in_grace_period(&object.data["spec"]["template"], injected_at, clock::now()))
@@ -149,38 +150,39 @@ async fn has_stopping_pod(target: &ObjectClient, workload: &DynamicObject) -> Re
 /// fault.
 fn has_stopping_container(shutdown: Shutdown<'_>, pod: &Value, since: DateTime<Utc>, now: DateTime<Utc>) -> bool {
     let is_target = |container: &Value| match shutdown {
-        Shutdown::Signal(id) | Shutdown::Liveness(id) => container["containerID"] == id,
+        Shutdown::Signal(id) => container["containerID"] == id,
         Shutdown::Image(name) => {
             let started_at = DateTime::<Utc>::deserialize(&container["state"]["running"]["startedAt"]);
             container["name"] == name && started_at.is_ok_and(|at| at < since)
         }
-        Shutdown::Deletion | Shutdown::Pods => false,
+        _ => false,
     };
-    let lists = ["containerStatuses", "initContainerStatuses"].map(|field| pod["status"][field].as_array());
-    is_in_grace_period(pod, since, now)
-        && lists.into_iter().flatten().flatten().any(|it| is_target(it) && it["ready"] == true)
+    is_in_grace_period(pod, since, now) && find_item(&pod["status"], STATUS_LISTS, is_target)["ready"] == true
 }
 
-/// Returns whether a fault has lasted long enough to fail the liveness probe of a container. The status of a pod doesn't show that the
-/// kubelet is stopping a container. A container whose readiness probe kept succeeding counts as alive.
-fn may_have_failed_liveness(pod: &Value, id: &str, fault: Range<DateTime<Utc>>) -> bool {
-    let find = |list: &str, field: &str, value: &str| {
-        pod.pointer(list)
-            .and_then(Value::as_array)
-            .and_then(|items| items.iter().find(|it| it[field] == value))
-            .unwrap_or(&Value::Null)
-    };
-    let name = find("/status/containerStatuses", "containerID", id)["name"].as_str().unwrap_or_default();
-    let container = find("/spec/containers", "name", name);
+/// Returns whether the kubelet may be stopping a container whose liveness probe failed during a fault. The status of a pod doesn't show
+/// this. A container whose readiness probe kept succeeding counts as alive.
+fn may_be_stopped_by_probe(pod: &Value, id: &str, fault: Range<DateTime<Utc>>, now: DateTime<Utc>) -> bool {
+    let status = find_item(&pod["status"], STATUS_LISTS, |it| it["containerID"] == id);
+    let container = find_item(&pod["spec"], &["containers", "initContainers"], |it| it["name"] == status["name"]);
     let seconds_to_fail = |probe: &str| {
         let probe = &container[probe];
         Some(probe["periodSeconds"].as_i64()?.saturating_mul(probe["failureThreshold"].as_i64()?.saturating_sub(1)))
     };
     let Some(liveness) = seconds_to_fail("livenessProbe") else { return false };
-    let ready_since = DateTime::<Utc>::deserialize(&find("/status/conditions", "type", "Ready")["lastTransitionTime"]);
+    let condition = find_item(&pod["status"], &["conditions"], |it| it["type"] == "Ready");
     let has_stayed_ready = seconds_to_fail("readinessProbe").is_some_and(|readiness| readiness <= liveness)
-        && ready_since.is_ok_and(|at| at < fault.start);
-    liveness <= (fault.end - fault.start).num_seconds() && !has_stayed_ready
+        && DateTime::<Utc>::deserialize(&condition["lastTransitionTime"]).is_ok_and(|at| at < fault.start);
+    let is_recent = match container["livenessProbe"]["terminationGracePeriodSeconds"].as_i64() {
+        Some(seconds) => (now - fault.end).num_seconds() <= seconds,
+        None => is_in_grace_period(pod, fault.end, now),
+    };
+    is_recent && liveness <= (fault.end - fault.start).num_seconds() && !has_stayed_ready
+}
+
+/// Returns the first matching item in these lists of an object, or null.
+fn find_item<'a>(object: &'a Value, lists: &[&str], is_match: impl Fn(&Value) -> bool) -> &'a Value {
+    lists.iter().filter_map(|list| object[list].as_array()).flatten().find(|it| is_match(it)).unwrap_or(&Value::Null)
 }
 
 fn is_in_grace_period(pod: &Value, since: DateTime<Utc>, now: DateTime<Utc>) -> bool {
@@ -233,16 +235,16 @@ mod tests {
     #[test]
     fn long_fault_may_fail_liveness_probe_unless_pod_stays_ready() {
         let at = |seconds| DateTime::UNIX_EPOCH + TimeDelta::seconds(seconds);
-        let probe = json!({"periodSeconds": 5, "failureThreshold": 3});
+        let probe = json!({"periodSeconds": 5, "failureThreshold": 3, "terminationGracePeriodSeconds": 60});
         for (duration, ready_since, expected) in [(10, 11, true), (9, 11, false), (10, -60, false)] {
             let pod = json!({
-                "spec": {"containers": [{"name": "db", "livenessProbe": probe, "readinessProbe": probe}]},
+                "spec": {"initContainers": [{"name": "db", "livenessProbe": probe, "readinessProbe": probe}]},
                 "status": {
-                    "containerStatuses": [{"name": "db", "containerID": "a"}],
+                    "initContainerStatuses": [{"name": "db", "containerID": "a"}],
                     "conditions": [{"type": "Ready", "lastTransitionTime": at(ready_since)}],
                 },
             });
-            assert_eq!(may_have_failed_liveness(&pod, "a", at(0)..at(duration)), expected);
+            assert_eq!(may_be_stopped_by_probe(&pod, "a", at(0)..at(duration), at(60)), expected);
         }
     }
 }

@@ -316,7 +316,8 @@ impl InjectionMachine<'_> {
         let (status, Some(interrupted_at)) = (&self.status, self.observations.interrupted_at) else { return false };
         let periods = [status.journaled_at.zip(status.injected_at), status.deadline.zip(status.reverted_at)];
         let is_delayed = |(due, done): (DateTime<Utc>, DateTime<Utc>)| {
-            due + MAX_CHECK_GAP < interrupted_at && interrupted_at <= done
+            // An interruption by failed status writes ends only with the write that stores `done`.
+            due + MAX_CHECK_GAP < interrupted_at.min(done) && interrupted_at <= done + MAX_CHECK_GAP
         };
         // If the target disappeared during the interruption, the time at which the fault ended is unknown.
         let has_lost_target = status.journal.iter().any(|entry| entry.state != EntryState::Reverted)

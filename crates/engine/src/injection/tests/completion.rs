@@ -400,6 +400,17 @@ fn revert_that_downtime_of_operator_delays_is_not_measured() {
 }
 
 #[test]
+fn fault_that_failed_status_writes_confirm_late_has_outage() {
+    let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+    world.injection.status.as_mut().unwrap().journaled_at = Some(world.now - TimeDelta::seconds(14));
+    let interrupted_at = Some(world.now + TimeDelta::milliseconds(5));
+    start_revert(&mut world);
+    let reverted = entry(EntryObservation::Reverted { message: String::new() });
+    let status = world.decide(&InjectionObservations { interrupted_at, ..reverted }).status;
+    assert_eq!((status.had_outage, status.time_to_recover_seconds), (true, None));
+}
+
+#[test]
 fn rejected_credentials_do_not_count_against_recovery() {
     let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
     world.healthy = false;
