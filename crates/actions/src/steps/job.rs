@@ -1,7 +1,11 @@
 //! `job`: creates a Job, for steps that need completions, parallelism or a pod failure policy.
 
 use chrono::{DateTime, Utc};
-use kube::api::DynamicObject;
+use k8s_openapi::api::core::v1::Pod;
+use kube::{
+    Api,
+    api::{DynamicObject, ListParams},
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -162,11 +166,9 @@ impl StepKind for JobStep {
             Err(ObjectError::Invalid(_)) => return Ok(()),
         };
         // A new deadline would hide that the Job is already failing.
-        let is_failing = |job: DynamicObject| {
-            let mut conditions = job.data["status"]["conditions"].as_array().into_iter().flatten();
-            conditions.any(|it| it["type"] == "FailureTarget" && it["status"] == "True")
-        };
-        if target.get().await?.is_some_and(is_failing) {
+        if let Some(job) = target.get().await?
+            && is_failing(&target, &job).await?
+        {
             return Ok(());
         }
         // The Job controller stops the pods and marks the Job as failed. The Job itself remains, so that users can inspect it.
@@ -191,6 +193,27 @@ impl StepKind for JobStep {
 
     async fn dry_run(&self, ctx: &StepContext<'_>) -> Result<(), DryRunError> {
         dry_run::create(&job_client(ctx).await?, &manifest(ctx, self)?).await
+    }
+}
+
+/// Returns whether a Job is about to fail. Reads the pods if permitted, because the Job controller may not have counted them yet.
+async fn is_failing(target: &ObjectClient, job: &DynamicObject) -> Result<bool, ApiFailure> {
+    let mut conditions = job.data["status"]["conditions"].as_array().into_iter().flatten();
+    if conditions.any(|it| it["type"] == "FailureTarget" && it["status"] == "True") {
+        return Ok(true);
+    }
+    let spec = &job.data["spec"];
+    if spec["backoffLimit"] != 0 || spec["suspend"] == true || !spec["podFailurePolicy"].is_null() {
+        return Ok(false);
+    }
+    let failed = ListParams::default()
+        .labels(&format!("batch.kubernetes.io/controller-uid={}", uid(job)))
+        .fields("status.phase=Failed")
+        .limit(1);
+    let pods = Api::<Pod>::namespaced(target.client.clone(), &target.namespace);
+    match pods.list_metadata(&failed).await.map_err(ApiFailure::from) {
+        Err(failure) if failure.class == Class::Transient => Err(failure),
+        result => Ok(result.is_ok_and(|pods| !pods.items.is_empty())),
     }
 }
 
@@ -276,7 +299,7 @@ mod tests {
     use crate::steps::test_context::with_step;
 
     /// Returns the methods of the requests that change a Job to stop it.
-    async fn methods_that_stop(suspended: bool) -> Vec<String> {
+    async fn methods_that_stop(spec: Value) -> Vec<String> {
         let methods = Arc::new(Mutex::new(Vec::new()));
         let seen = methods.clone();
         let serve = move |method: &str, path: &str| {
@@ -284,13 +307,16 @@ mod tests {
                 return Some(json!({"kind": "APIResourceList", "groupVersion": "batch/v1", "resources": [
                     {"name": "jobs", "singularName": "", "kind": "Job", "namespaced": true, "verbs": ["list", "watch"]}]}));
             }
+            if path.ends_with("/pods") {
+                return Some(json!({"metadata": {}, "items": [{"metadata": {"name": "failed"}}]}));
+            }
             // Watches also send requests.
             if method != "GET" {
                 seen.lock().unwrap().push(method.to_owned());
             }
             Some(json!({
                 "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "j", "namespace": "n", "uid": "a"},
-                "spec": {"suspend": suspended},
+                "spec": spec,
             }))
         };
         let step = json!({"job": {"spec": {"template": {"spec": {"containers": []}}}}});
@@ -301,8 +327,8 @@ mod tests {
 
     #[tokio::test]
     async fn suspended_job_is_deleted_because_it_ignores_its_deadline() {
-        assert_eq!(methods_that_stop(false).await, ["PATCH"]);
-        assert_eq!(methods_that_stop(true).await, ["PATCH", "DELETE"]);
+        assert_eq!(methods_that_stop(json!({"suspend": false})).await, ["PATCH"]);
+        assert_eq!(methods_that_stop(json!({"suspend": true})).await, ["PATCH", "DELETE"]);
     }
 
     #[tokio::test]
@@ -370,5 +396,10 @@ mod tests {
             let StepObservation::Finished(result) = evaluate_job(&job, true) else { unreachable!() };
             assert_eq!(result.failure.unwrap().reason, expected);
         }
+    }
+
+    #[tokio::test]
+    async fn job_with_failed_pod_gets_no_deadline() {
+        assert!(methods_that_stop(json!({"backoffLimit": 0})).await.is_empty());
     }
 }
