@@ -119,7 +119,7 @@ pub struct PodHealthMonitor {
     #[serde(default, skip_serializing_if = "selector::is_empty")]
     #[schemars(schema_with = "selector::schema")]
     pub selector: LabelSelector,
-    /// Effect of the default alerts on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Ignored if the monitor has its own
+    /// Effect of the default alerts on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own
     /// `alerts`.
     #[serde(default)]
     pub policy: AlertPolicy,

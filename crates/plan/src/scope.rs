@@ -85,6 +85,9 @@ pub fn explain_missing_output(error: &ExprError, scope: &Scope) -> Option<String
         **container == *format!("steps.{name}.outputs")
             || **container == *format!("steps[\"{}\"].outputs", Quoted::new(name))
     })?;
+    if step["state"] == "Skipped" {
+        return Some(format!("step {name} did not return the output `{key}`, because it was skipped"));
+    }
     let has_ended = StepState::deserialize(&step["state"]).is_ok_and(StepState::is_final);
     let outputs: Vec<&str> = step["outputs"].as_object()?.keys().map(String::as_str).collect();
     let outputs = if outputs.is_empty() { "none".to_owned() } else { outputs.join(", ") };

@@ -969,7 +969,7 @@ spec:
                                 type: string
                               deleteAfter:
                                 default: Run
-                                description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.'
+                                description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops the step.'
                                 enum:
                                 - Phase
                                 - Cycle
@@ -1331,7 +1331,7 @@ spec:
                           type: string
                         deleteAfter:
                           default: Run
-                          description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.'
+                          description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops the step.'
                           enum:
                           - Phase
                           - Cycle
@@ -2070,7 +2070,7 @@ spec:
                           type: string
                         policy:
                           default: Record
-                          description: 'Effect of the default alerts on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Ignored if the monitor has its own `alerts`.'
+                          description: 'Effect of the default alerts on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own `alerts`.'
                           enum:
                           - Record
                           - FailCycle
@@ -3302,7 +3302,7 @@ spec:
                                       type: string
                                     deleteAfter:
                                       default: Run
-                                      description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.'
+                                      description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops the step.'
                                       enum:
                                       - Phase
                                       - Cycle
@@ -3664,7 +3664,7 @@ spec:
                                 type: string
                               deleteAfter:
                                 default: Run
-                                description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.'
+                                description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops the step.'
                                 enum:
                                 - Phase
                                 - Cycle
@@ -4913,7 +4913,7 @@ spec:
                                 type: string
                               deleteAfter:
                                 default: Run
-                                description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.'
+                                description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops the step.'
                                 enum:
                                 - Phase
                                 - Cycle
@@ -5275,7 +5275,7 @@ spec:
                           type: string
                         deleteAfter:
                           default: Run
-                          description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.'
+                          description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops the step.'
                           enum:
                           - Phase
                           - Cycle

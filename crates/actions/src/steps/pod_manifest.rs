@@ -132,6 +132,15 @@ fn merge_template(mut base: Value, mut template: Value) -> Result<Value, String>
     if let Some(containers) = template.pointer_mut("/spec/containers").and_then(Value::as_array_mut)
         && let Some(first) = containers.first_mut()
     {
+        let main = &base["spec"]["containers"][0];
+        let conflicts = |field: &&str| {
+            ![&Value::Null, &json!([]), &json!(""), &first[field]].contains(&&main[field]) && !first[field].is_null()
+        };
+        if let Some(field) = ["image", "command", "args"].into_iter().find(conflicts) {
+            return Err(format!(
+                "template.spec.containers[0].{field}: must not replace the step's {field}; put sidecars into initContainers with restartPolicy Always"
+            ));
+        }
         if first.get("name").is_none() {
             first["name"] = json!(MAIN_CONTAINER);
         }
@@ -309,5 +318,12 @@ mod tests {
             build(json!({"image": "i", "files": {"x": "y".repeat(300_000)}}), parts()).unwrap_err().contains("200000")
         );
         assert!(build(json!({"template": {"specs": {}}}), parts()).unwrap_err().contains("template.specs"));
+    }
+
+    #[test]
+    fn sidecar_does_not_replace_main_container() {
+        let pod = |image: &str| json!({"spec": {"containers": [{"image": image}]}});
+        assert!(merge_template(pod("test"), pod("proxy")).unwrap_err().contains("must not replace"));
+        assert!(merge_template(pod("test"), pod("test")).is_ok());
     }
 }

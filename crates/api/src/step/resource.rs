@@ -24,7 +24,8 @@ pub struct ResourceStep {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub failure_condition: Option<String>,
-    /// Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.
+    /// Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops
+    /// the step.
     #[serde(default)]
     pub delete_after: DeleteAfter,
 }

@@ -138,7 +138,11 @@ impl Checker<'_> {
     fn infer_select(&mut self, expr: &IdedExpr, select: &SelectExpr, depth: usize) -> Result<Type, ExprError> {
         if let Some(variable) = self.as_variable(&select.operand) {
             self.add_reference(variable, Some(&select.field), select.test);
-            return Ok(if select.test { Type::Bool } else { Type::for_fields(variable) });
+            return Ok(match (variable, select.field.as_str()) {
+                _ if select.test => Type::Bool,
+                ("response", "status") => Type::Int,
+                _ => Type::for_fields(variable),
+            });
         }
         if !select.test && qualified_name(expr).is_some_and(|name| functions::TYPE_NAMES.contains(&name.as_str())) {
             return Ok(Type::Type);

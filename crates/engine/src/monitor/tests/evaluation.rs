@@ -212,3 +212,13 @@ fn observation_keeps_64_oldest_conditions() {
         (64, 10)
     );
 }
+
+#[test]
+fn policy_of_replaced_default_alerts_is_rejected() {
+    let monitor =
+        json!({"name": "m", "podHealth": {"policy": "FailRun"}, "alerts": [{"name": "A", "when": "pod.restarted"}]});
+    assert_eq!(
+        parse(&[serde_json::from_value(monitor).unwrap()]).unwrap_err().path,
+        "spec.monitors[0].podHealth.policy"
+    );
+}

@@ -295,3 +295,8 @@ fn ordering_of_parameter_requires_conversion() {
         assert_eq!(parse_error(source), "no error");
     }
 }
+
+#[test]
+fn comparison_of_status_code_with_string_is_rejected() {
+    assert!(Condition::parse("response.status != '500'", &VariableNames::new(["response"])).is_err());
+}
