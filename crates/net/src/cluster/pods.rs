@@ -308,9 +308,14 @@ impl PodIndex {
     }
 
     /// Updates a pod. Returns its run if the pod has changed. If its namespace has no memory left, the pod becomes unknown.
-    fn insert(&mut self, pod: PodSummary, deleted_at: Option<Instant>) -> Option<RunRef> {
+    fn insert(&mut self, mut pod: PodSummary, deleted_at: Option<Instant>) -> Option<RunRef> {
         let (key, run) = (run_key(&pod), pod.run.clone());
         let pods = self.runs.entry(key.clone()).or_default();
+        // The kubelet's final deletion overwrites the time of the first one. That time shows whether the deletion ended the container.
+        if let Some(known) = pods.get(&pod.uid).map(|it| &it.summary).filter(|it| it.deletion_timestamp.is_some()) {
+            (pod.deletion_timestamp, pod.deletion_grace_seconds) =
+                (known.deletion_timestamp, known.deletion_grace_seconds);
+        }
         if let Some(known) = pods.get_mut(&pod.uid)
             && *known.summary == pod
         {
@@ -520,5 +525,17 @@ mod tests {
             index.detect_pause();
             assert_eq!(index.interrupted_at.is_some(), is_interrupted);
         }
+    }
+
+    #[test]
+    fn pod_keeps_time_of_first_deletion() {
+        let mut index = PodIndex::default();
+        for (end, grace_seconds) in [("1970-01-01T00:00:30Z", 30), ("1970-01-01T00:00:02Z", 0)] {
+            let mut deleted = pod("a", "Running");
+            deleted.metadata.deletion_timestamp = serde_json::from_value(json!(end)).unwrap();
+            deleted.metadata.deletion_grace_period_seconds = Some(grace_seconds);
+            index.handle_event(Event::Apply(deleted), Instant::now());
+        }
+        assert_eq!(index.pods_of_run("n", "run-1").next().unwrap().deletion_requested_at(), Some(DateTime::UNIX_EPOCH));
     }
 }
