@@ -45,6 +45,9 @@ pub(super) fn record(
         });
         phase.had_outage |= is_delayed || step.has_outage(context) || step.may_wait_for_reconnect(context);
         if step.is_awaited() {
+            // A new watch is outdated until its first list is complete.
+            phase.had_outage |= step::is_outdated(status, context)
+                && status.started_at.is_some_and(|at| context.has_reached(at + USUAL_START_TIME));
             has_delayed_step |= is_delayed;
             has_other_step |= !is_delayed;
             waits_for_system |= step.waits_for_system();

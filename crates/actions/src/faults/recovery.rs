@@ -176,7 +176,7 @@ pub async fn check_recovery(
         let has_reacted = watch.unhealthy_at.is_some() || ctx.plan.is_some_and(|plan| plan.effect.is_some());
         let requested_at = Instant::now();
         let shutdown = check_shutdowns(ctx, recovery, journal, has_reacted).await;
-        watch.had_outage = requested_at.elapsed() > SLOW_READ;
+        watch.had_outage |= requested_at.elapsed() > SLOW_READ;
         if shutdown.is_some() || watch.stopping_at.is_some() || requested_at.elapsed() > MAX_HEALTH_AGE {
             watch.stopping_at = Some(Instant::now());
         }
@@ -215,6 +215,7 @@ async fn refresh_object(
     let result = async { resolve(ctx, resource).await?.refresh().await }.await;
     // A cluster that hangs counts as unreachable, and the fault may have caused the hang.
     let has_hung = ctx.cluster.is_remote && requested_at.elapsed() > SLOW_READ;
+    watch.had_outage |= !ctx.cluster.is_remote && requested_at.elapsed() > SLOW_READ;
     if has_hung {
         (watch.healthy_since, watch.unhealthy_at) = (None, Some(clock::now()));
     }

@@ -226,9 +226,10 @@ async fn run_monitor(
         next_evaluation = Instant::now() + CHANGE_DELAY;
         let since = *waiting_since.get_or_insert(started_at);
         let Some(evaluation) = evaluation.transpose() else { continue };
-        waiting_since = None;
+        waiting_since = (was_interrupted && evaluation.is_ok()).then_some(since);
         let sampled = std::mem::take(&mut is_sample_due);
-        // A failure includes the time for which the monitor has waited for a response or for a list of its objects.
+        // A failure includes the time for which the monitor has waited for a response or for a list of its objects, or has
+        // used outdated objects.
         let now = if evaluation.is_ok() { clock::now() } else { since }.trunc_subsecs(3);
         // A request waits until the watch has caught up or has failed.
         let is_current = evaluation.is_err() || !was_interrupted;

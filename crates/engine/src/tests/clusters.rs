@@ -645,3 +645,18 @@ fn short_hang_of_cluster_counts_as_outage_of_waiting_phase() {
         assert_eq!(world.status().current_section.unwrap().phases[0].had_outage, expected);
     }
 }
+
+#[test]
+fn failing_watch_of_running_step_counts_as_outage() {
+    let wait = json!({"objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}, "successCondition": "true"});
+    let mut world = World::new(json!({"phases": [{"name": "work", "steps": [{"name": "ready", "wait": wait}]}]}));
+    while world.status().current_section.is_none() {
+        world.reconcile_until_crash(1);
+    }
+    let step = world.live_step();
+    world.step_observations.insert(step.clone(), StepObservation::Running { since: None, message: String::new() });
+    world.settle();
+    world.outdated_steps.push(step);
+    world.advance_seconds(6);
+    assert!(world.status().current_section.unwrap().phases[0].had_outage);
+}

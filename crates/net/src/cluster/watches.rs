@@ -2,6 +2,7 @@
 
 mod assumed;
 mod cached_object;
+mod stalls;
 mod state;
 
 use std::{
@@ -153,6 +154,13 @@ impl Watches {
         let watch = shared.entry(key.clone()).or_insert_with(|| {
             let state = Arc::new(Mutex::new(WatchState::new(CacheMemory::for_namespace(&account.namespace))));
             let (sink, wake, on_failure) = (state.clone(), self.inner.wake.clone(), self.inner.on_failure.clone());
+            let (client, detect_stalls) = {
+                let (_runtime, sink, wake) = (self.inner.runtime.enter(), sink.clone(), wake.clone());
+                stalls::detect_stalls(client, move |is_stalled| {
+                    let runs = lock(&sink).set_stalled(is_stalled);
+                    runs.iter().for_each(&*wake);
+                })
+            };
             let api = kind.api(client, namespace);
             let types = TypeMeta { api_version: kind.resource.api_version.clone(), kind: kind.resource.kind.clone() };
             let page_size = self.inner.clients.impersonates().then_some(OPERATOR_CLUSTER_PAGE_SIZE);
@@ -180,6 +188,7 @@ impl Watches {
                     }
                 }
             };
+            let work = futures::future::join(work, detect_stalls);
             let work = fair::poll_on_own_threads(account.namespace.clone(), work);
             let task = self.inner.runtime.spawn(NAMESPACE.scope(account.namespace.clone(), work));
             let task = AbortOnDrop(task.abort_handle());
@@ -359,9 +368,9 @@ impl Listing {
         lock(&self.lease.state).objects()
     }
 
-    /// Returns whether the watch has failed and has not caught up yet. For some seconds, it still returns the last known state.
+    /// Returns whether the watch has failed or stalled, and has not caught up yet. For some seconds, it still returns the last known state.
     pub fn is_interrupted(&self) -> bool {
-        lock(&self.lease.state).failure.is_some()
+        lock(&self.lease.state).is_interrupted()
     }
 
     /// Returns the memory of the objects, in bytes.

@@ -52,6 +52,8 @@ pub(super) struct WatchState {
     confirmation: Confirmation,
     /// Whether the server has confirmed the current failure.
     confirmed: bool,
+    /// Whether the watch waits for a slow response.
+    stalled: bool,
     /// Objects by name. A hash map would keep the memory of deleted objects, which no longer count towards the share of the namespace.
     objects: BTreeMap<String, CachedObject>,
     /// Objects whose latest state has not been reported by the watch.
@@ -203,7 +205,18 @@ impl WatchState {
     }
 
     pub(super) const fn is_outdated(&self) -> bool {
-        self.failure.is_some() || !self.synced
+        self.is_interrupted() || !self.synced
+    }
+
+    pub(super) const fn is_interrupted(&self) -> bool {
+        self.failure.is_some() || self.stalled
+    }
+
+    /// Sets whether the watch waits for a slow response. Returns the runs to wake.
+    pub(super) fn set_stalled(&mut self, stalled: bool) -> Vec<RunRef> {
+        self.stalled = stalled;
+        self.changes.send_modify(|changes| *changes += 1);
+        self.waiting_runs_for(|_| true)
     }
 
     /// Returns whether a list has started. The known objects can then be older than a response of the API server.
