@@ -951,7 +951,7 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               template:
-                                description: Pod template with `metadata` and `spec`, for all other fields of a pod. It overrides the fields above. Its first container is merged with the container that they describe.
+                                description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             type: object
@@ -1307,7 +1307,7 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         template:
-                          description: Pod template with `metadata` and `spec`, for all other fields of a pod. It overrides the fields above. Its first container is merged with the container that they describe.
+                          description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                       type: object
@@ -3284,7 +3284,7 @@ spec:
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                     template:
-                                      description: Pod template with `metadata` and `spec`, for all other fields of a pod. It overrides the fields above. Its first container is merged with the container that they describe.
+                                      description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                   type: object
@@ -3640,7 +3640,7 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               template:
-                                description: Pod template with `metadata` and `spec`, for all other fields of a pod. It overrides the fields above. Its first container is merged with the container that they describe.
+                                description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             type: object
@@ -4895,7 +4895,7 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               template:
-                                description: Pod template with `metadata` and `spec`, for all other fields of a pod. It overrides the fields above. Its first container is merged with the container that they describe.
+                                description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             type: object
@@ -5251,7 +5251,7 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         template:
-                          description: Pod template with `metadata` and `spec`, for all other fields of a pod. It overrides the fields above. Its first container is merged with the container that they describe.
+                          description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                       type: object

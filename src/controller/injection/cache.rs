@@ -356,7 +356,7 @@ impl Caches<InjectionCache> {
                 reason: reason::TOO_MANY_ACTIVE.into(),
                 message: format!(
                     "{in_namespace} injections are active in this namespace and {elsewhere} in others; \
-                     the limit for all namespaces is {max_active}"
+                     the limit for all namespaces is {max_active}, and one namespace can use at most half of that limit"
                 ),
             });
         }

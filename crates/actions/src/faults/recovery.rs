@@ -40,7 +40,7 @@ const MIN_HEALTHY_TIME: Duration = Duration::from_secs(3);
 /// Duration above which a read of the object counts as an outage.
 const SLOW_READ: Duration = Duration::from_secs(4);
 
-/// Time after which the operator checks the health again, because a target can have stopped since the last check.
+/// Maximum age of a health check. The operator repeats an older check, because a target may have stopped since then.
 const MAX_HEALTH_AGE: Duration = Duration::from_secs(1);
 
 /// State between two checks. If it is lost, the system must be healthy for [`MIN_HEALTHY_TIME`] again.

@@ -180,7 +180,7 @@ fn may_be_stopped_by_probe(pod: &Value, id: &str, fault: Range<DateTime<Utc>>, n
     is_recent && liveness <= (fault.end - fault.start).num_seconds() && !has_stayed_ready
 }
 
-/// Returns the first matching item in these lists of an object, or null.
+/// Returns the first matching item in the fields of `object` that `lists` names. Returns null if no item matches.
 fn find_item<'a>(object: &'a Value, lists: &[&str], is_match: impl Fn(&Value) -> bool) -> &'a Value {
     lists.iter().filter_map(|list| object[list].as_array()).flatten().find(|it| is_match(it)).unwrap_or(&Value::Null)
 }

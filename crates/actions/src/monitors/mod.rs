@@ -228,8 +228,8 @@ async fn run_monitor(
         let Some(evaluation) = evaluation.transpose() else { continue };
         waiting_since = (was_interrupted && evaluation.is_ok()).then_some(since);
         let sampled = std::mem::take(&mut is_sample_due);
-        // A failure includes the time for which the monitor has waited for a response or for a list of its objects, or has
-        // used outdated objects.
+        // A failure includes the time that the monitor spent waiting for a response or for a list of its objects.
+        // The time during which the monitor used outdated objects also counts.
         let now = if evaluation.is_ok() { clock::now() } else { since }.trunc_subsecs(3);
         // A request waits until the watch has caught up or has failed.
         let is_current = evaluation.is_err() || !was_interrupted;

@@ -196,7 +196,7 @@ impl StepKind for JobStep {
     }
 }
 
-/// Returns whether a Job is about to fail. Reads the pods if permitted, because the Job controller may not have counted them yet.
+/// Returns whether a Job is about to fail. Also lists its failed pods if permitted, because the Job's status may not show them yet.
 async fn is_failing(target: &ObjectClient, job: &DynamicObject) -> Result<bool, ApiFailure> {
     let mut conditions = job.data["status"]["conditions"].as_array().into_iter().flatten();
     if conditions.any(|it| it["type"] == "FailureTarget" && it["status"] == "True") {

@@ -50,8 +50,8 @@ pub struct PodStep {
     /// Files of the container to store in the object store. Requires `results.objectStore`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub artifacts: Option<Artifacts>,
-    /// Pod template with `metadata` and `spec`, for all other fields of a pod. It overrides the fields above. Its first container is merged
-    /// with the container that they describe.
+    /// Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container
+    /// and must not replace the step's `image`, `command` or `args`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::object")]
     pub template: Option<Value>,

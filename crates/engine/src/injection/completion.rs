@@ -316,7 +316,7 @@ impl InjectionMachine<'_> {
         let (status, Some(interrupted_at)) = (&self.status, self.observations.interrupted_at) else { return false };
         let periods = [status.journaled_at.zip(status.injected_at), status.deadline.zip(status.reverted_at)];
         let is_delayed = |(due, done): (DateTime<Utc>, DateTime<Utc>)| {
-            // An interruption by failed status writes ends only with the write that stores `done`.
+            // If status writes fail, the interruption lasts until a write stores `done`, so it can end shortly after `done`.
             due + MAX_CHECK_GAP < interrupted_at.min(done) && interrupted_at <= done + MAX_CHECK_GAP
         };
         // If the target disappeared during the interruption, the time at which the fault ended is unknown.

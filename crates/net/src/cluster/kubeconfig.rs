@@ -78,7 +78,7 @@ pub async fn read(text: &[u8], networks: &Networks) -> Result<Config, InvalidKub
     if user_bytes + config.cluster_url.to_string().len() > MAX_USER_BYTES {
         return Err(InvalidKubeconfig(format!("the user and the server must have at most {MAX_USER_BYTES} bytes")));
     }
-    // The client panics in the next two cases.
+    // The client panics if the token is not a valid header value or the server is not an HTTP or HTTPS URL.
     let user = serde_json::to_value(&config.auth_info).unwrap_or_default();
     if user["token"].as_str().is_some_and(|token| http::HeaderValue::from_str(token).is_err()) {
         return Err(bad("token must not contain line breaks or other control characters"));

@@ -311,7 +311,7 @@ impl PodIndex {
     fn insert(&mut self, mut pod: PodSummary, deleted_at: Option<Instant>) -> Option<RunRef> {
         let (key, run) = (run_key(&pod), pod.run.clone());
         let pods = self.runs.entry(key.clone()).or_default();
-        // The kubelet's final deletion overwrites the time of the first one. That time shows whether the deletion ended the container.
+        // The kubelet's final delete request overwrites the deletion time. The original time shows whether the deletion ended the container.
         if let Some(known) = pods.get(&pod.uid).map(|it| &it.summary).filter(|it| it.deletion_timestamp.is_some()) {
             (pod.deletion_timestamp, pod.deletion_grace_seconds) =
                 (known.deletion_timestamp, known.deletion_grace_seconds);

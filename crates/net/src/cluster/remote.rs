@@ -338,7 +338,7 @@ impl ConnectionTask {
         let endpoint = endpoint_identity(&config);
         // The error of the client could quote credentials.
         let client = connect_restricted(&config, &self.networks)
-            .map_err(|_| bad("invalid certificate or key, or invalid `tls-server-name` or `as`"))?;
+            .map_err(|_| bad("invalid certificate, key, `tls-server-name` field or `as` field"))?;
         Ok(Some(Connection { digest, client, endpoint, published_identity: None }))
     }
 

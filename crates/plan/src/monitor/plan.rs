@@ -216,8 +216,7 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
     let interval = interval.unwrap_or(DEFAULT_INTERVAL).max(Duration::from_secs(1));
     let rule_variables = with_subject.with_double("value");
     if matches!(&source, Source::PodHealth(it) if it.policy != AlertPolicy::Record) && !alerts.is_empty() {
-        let problem =
-            "applies only to the default alerts, which `alerts` replaces; use a second monitor for your alerts";
+        let problem = "must be Record if `alerts` replaces the default alerts; move your alerts to a second monitor";
         return Err(PlanError::new(format!("{path}.podHealth.policy"), problem));
     }
     let alert_rules = if alerts.is_empty() { default_rules(&source) } else { alerts.clone() };

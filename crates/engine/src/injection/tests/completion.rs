@@ -400,7 +400,7 @@ fn revert_that_downtime_of_operator_delays_is_not_measured() {
 }
 
 #[test]
-fn fault_that_failed_status_writes_confirm_late_has_outage() {
+fn confirmation_delayed_by_failed_status_writes_counts_as_outage() {
     let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
     world.injection.status.as_mut().unwrap().journaled_at = Some(world.now - TimeDelta::seconds(14));
     let interrupted_at = Some(world.now + TimeDelta::milliseconds(5));

@@ -214,7 +214,7 @@ fn observation_keeps_64_oldest_conditions() {
 }
 
 #[test]
-fn policy_of_replaced_default_alerts_is_rejected() {
+fn pod_health_policy_with_custom_alerts_is_rejected() {
     let monitor =
         json!({"name": "m", "podHealth": {"policy": "FailRun"}, "alerts": [{"name": "A", "when": "pod.restarted"}]});
     assert_eq!(

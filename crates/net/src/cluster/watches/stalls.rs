@@ -1,4 +1,4 @@
-//! Detects that a watch waits for the response to its request. The watcher of kube reports nothing while it reconnects.
+//! Detects stalled watches, which are waiting for a slow response. The `kube` watcher reports nothing while it reconnects.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tokio::{sync::watch, time::timeout};
 
 /// Time without a response after which a watch is stalled.
 const SLOW_RESPONSE: Duration = Duration::from_secs(2);
-/// Time after a slow response in which the server sends the events that the watch has missed.
+/// Time for which a watch stays stalled after a slow response, so that the server can send the missed events.
 const REPLAY_TIME: Duration = Duration::from_secs(1);
 
 /// Returns a client for one watch, and a future that calls `set_stalled` when a stall starts or ends. The future ends when the client is
