@@ -275,11 +275,10 @@ fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, 
         // A stopped pod or injection still reports its result. For other steps, their timeout limits the wait.
         if !matches!(step_plan.action, Action::Pod(_) | Action::Inject(_)) {
             let awaits_cluster = step.cluster.as_deref().is_some_and(|name| {
-                is_unknown
-                    || step::describe_unreachable_cluster(step, context).is_some()
+                step::describe_unreachable_cluster(step, context).is_some()
                     || clusters::may_be_behind(name, finished_at, context)
             });
-            if awaits_cluster || step::is_outdated(step, context) {
+            if is_unknown || awaits_cluster || step::is_outdated(step, context) {
                 return true;
             }
         }

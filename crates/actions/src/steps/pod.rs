@@ -152,7 +152,11 @@ impl StepKind for PodStep {
             return StepObservation::Unknown;
         };
         handle.mark_existing();
-        pod_state::evaluate(&pod, ctx.stop_requested_at.is_some(), now)
+        let mut observation = pod_state::evaluate(&pod, ctx.stop_requested_at.is_some(), now);
+        if let StepObservation::Finished(result) = &mut observation {
+            result.had_outage |= ctx.cluster.pods.interrupted_at() > Some(ctx.started_at);
+        }
+        observation
     }
 
     async fn confirm_absent(&self, ctx: &StepContext<'_>, handle: Option<&StepHandle>) -> StepObservation {
@@ -221,6 +225,10 @@ impl StepKind for PodStep {
         let Ok(target) = pod_client(ctx).await else {
             return Err(ApiFailure::definite(Class::Transient, "failed to look up the kind Pod"));
         };
+        // The watch may not have reported a deletion yet.
+        if target.get().await.is_ok_and(|pod| pod.is_none_or(|pod| pod.metadata.deletion_timestamp.is_some())) {
+            return Ok(());
+        }
         // A deadline in the past lets the kubelet stop the containers. Unlike a deletion, this keeps the pod, its log and its outputs.
         let patch = json!({"metadata": {"uid": pod.uid}, "spec": {"activeDeadlineSeconds": 1}});
         match target.patch(PatchKind::Merge, None, &patch, WriteMode::Normal).await {

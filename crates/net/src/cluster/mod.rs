@@ -12,6 +12,7 @@ pub mod kinds;
 pub mod object;
 pub mod pod_summary;
 pub mod pods;
+mod stalls;
 pub mod success_cache;
 pub mod watches;
 

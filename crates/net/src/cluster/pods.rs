@@ -14,6 +14,7 @@ use super::{
     OnWatchFailure, RunRef, Wake,
     error::{ApiFailure, Class},
     pod_summary::{WatchedPod, find_run},
+    stalls::detect_stalls,
     watch_loop::{MAX_BACKOFF, WatchSelector, watch_objects},
 };
 use crate::{
@@ -196,7 +197,12 @@ async fn watch(api: Api<WatchedPod>, wake: Wake, on_failure: OnWatchFailure, ind
     let streamed = lock(&index).remote_namespace.is_none();
     let selection = WatchSelector { labels: Some(label::RUN_UID.into()), streamed, ..WatchSelector::default() };
     let client = api.clone().into_client();
-    watch_objects(api, selection, |event| {
+    let (watch_client, detect) = detect_stalls(client.clone(), |_| lock(&index).interrupted_at = Some(Instant::now()));
+    let api = match api.namespace() {
+        Some(namespace) => Api::namespaced(watch_client, namespace),
+        None => Api::all(watch_client),
+    };
+    let watch = watch_objects(api, selection, |event| {
         if event.as_ref().is_err_and(|failure| failure.class == Class::Transient) {
             lock(&index).interrupted_at = Some(Instant::now());
             if !std::mem::replace(&mut lock(&index).is_unreachable, true) {
@@ -217,8 +223,8 @@ async fn watch(api: Api<WatchedPod>, wake: Wake, on_failure: OnWatchFailure, ind
         for run in &changed {
             wake(run);
         }
-    })
-    .await;
+    });
+    tokio::join!(watch, detect);
 }
 
 /// Waits until the API server is ready after an outage, and updates `recoveries`. A watch can resume without an event. Returns when the

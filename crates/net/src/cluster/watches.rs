@@ -2,7 +2,6 @@
 
 mod assumed;
 mod cached_object;
-mod stalls;
 mod state;
 
 use std::{
@@ -24,6 +23,7 @@ use super::{
     error::{ApiFailure, Class},
     kinds::Kind,
     pods::AbortOnDrop,
+    stalls,
     watch_loop::{WatchSelector, watch_objects},
 };
 use crate::{
