@@ -87,6 +87,11 @@ impl Fetcher {
         self.listing.as_ref().is_some_and(Listing::is_interrupted)
     }
 
+    /// Returns whether the watch is interrupted because the API server fails or hangs.
+    pub(super) fn has_outage(&self) -> bool {
+        self.listing.as_ref().is_some_and(Listing::has_outage)
+    }
+
     /// Returns the current subjects, or `None` while the objects are being listed.
     ///
     /// # Errors

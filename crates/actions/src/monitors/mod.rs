@@ -47,6 +47,8 @@ pub use permissions::validate;
 const MAX_CONCURRENT_EVALUATIONS: usize = 32;
 /// Minimum time between evaluations that are caused by changes of a watched object.
 const CHANGE_DELAY: Duration = Duration::from_millis(500);
+/// Time after which a monitor fails if its watch has not caught up.
+const MAX_OUTDATED_TIME: Duration = Duration::from_secs(3);
 
 static EVALUATION_SLOTS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_CONCURRENT_EVALUATIONS));
 
@@ -214,6 +216,7 @@ async fn run_monitor(
                 false
             }
             _ = ticks.tick() => true,
+            () = sleep(MAX_OUTDATED_TIME), if fetcher.has_outage() => false,
             () = sleep(firing_at.map_or(Duration::MAX, |at| clock::until(at) + CHANGE_DELAY)) => false,
             () = async { sleep_until(next_evaluation).await; fetcher.wait_for_change().await } => false,
         };
@@ -233,10 +236,18 @@ async fn run_monitor(
         let now = if evaluation.is_ok() { clock::now() } else { since }.trunc_subsecs(3);
         // A request waits until the watch has caught up or has failed.
         let is_current = evaluation.is_err() || !was_interrupted;
+        let has_outage = fetcher.has_outage();
+        let evaluation = match evaluation {
+            Ok(_) if has_outage && since + MAX_OUTDATED_TIME <= started_at => {
+                Err(MonitorError("the API server does not respond to the watch".into()))
+            }
+            other => other,
+        };
         let has_changed = {
             let mut observation = observation.lock();
             let observation = observation.get_or_insert_with(|| MonitorObservation::new(&plan, now));
             observation.read_at = is_current.then_some(started_at).or(observation.read_at);
+            observation.has_outage = has_outage;
             let has_changed = observation.update(now, evaluation, sampled);
             // If a request has timed out, the evaluation is `Ok`, but its subject has an error.
             if let Some((failed_at, _)) = &mut observation.error {

@@ -650,9 +650,10 @@ pub(super) fn find_failure<'a>(
     context: &Context<'_>,
 ) -> Option<(&'static str, String)> {
     section.monitors.iter().filter(|it| is_watched_for(it, conditions)).find_map(|monitor| {
-        let (_, cause) = context.observations.monitors.get(&monitor.name)?.error.as_ref()?;
+        let observation = context.observations.monitors.get(&monitor.name)?;
+        let (_, cause) = observation.error.as_ref()?;
         let cluster = resolve_cluster(monitor, section.roles).unwrap_or_default();
-        let is_unreachable = context.observations.unreachable_cluster(&cluster).is_some();
+        let is_unreachable = observation.has_outage || context.observations.unreachable_cluster(&cluster).is_some();
         let reason = if is_unreachable { reason::CLUSTER_UNREACHABLE } else { reason::MONITOR_FAILED };
         Some((reason, format!("monitor {} can't be evaluated: {cause}", monitor.name)))
     })

@@ -373,6 +373,11 @@ impl Listing {
         lock(&self.lease.state).is_interrupted()
     }
 
+    /// Returns whether the watch is interrupted because the API server fails or hangs.
+    pub fn has_outage(&self) -> bool {
+        lock(&self.lease.state).has_outage()
+    }
+
     /// Returns the memory of the objects, in bytes.
     pub fn bytes(&self) -> usize {
         lock(&self.lease.state).bytes()

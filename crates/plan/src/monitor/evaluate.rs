@@ -202,6 +202,8 @@ pub struct MonitorObservation {
     pub read_at: Option<DateTime<Utc>>,
     /// Start and message of the current failure.
     pub error: Option<(DateTime<Utc>, String)>,
+    /// Whether the watch of the monitor is interrupted because the API server fails or hangs.
+    pub has_outage: bool,
     /// Active conditions by index of the rule and name of the subject. They are outdated if [`is_known`](Self::is_known) returns false.
     pub active_conditions: BTreeMap<(usize, String), ActiveCondition>,
     /// Subject and latest ended condition of each rule. Only conditions that were true for long enough to fire count.
@@ -245,6 +247,7 @@ impl MonitorObservation {
             watched_since: now,
             read_at: None,
             error: None,
+            has_outage: false,
             active_conditions: BTreeMap::new(),
             ended_conditions: BTreeMap::new(),
             hold_durations: plan.rules.iter().map(|rule| rule.hold_duration.as_chrono()).collect(),

@@ -208,6 +208,10 @@ impl WatchState {
         self.is_interrupted() || !self.synced
     }
 
+    pub(super) fn has_outage(&self) -> bool {
+        self.stalled || self.failure.as_ref().is_some_and(|failure| failure.class == Class::Transient)
+    }
+
     pub(super) const fn is_interrupted(&self) -> bool {
         self.failure.is_some() || self.stalled
     }
