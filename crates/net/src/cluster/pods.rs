@@ -38,6 +38,8 @@ const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
 const READY_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause between the requests that show whether the API server hangs.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
+/// Interval at which the operator checks whether its process was paused.
+const PAUSE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Time without a response after which an API server counts as hanging.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -67,7 +69,7 @@ struct PodIndex {
     is_unreachable: bool,
     /// End of the last interruption of watches.
     interrupted_at: Option<Instant>,
-    /// Time of the latest check of the API server.
+    /// Time of the latest check for a pause of the process.
     checked_at: Option<tokio::time::Instant>,
     /// Number of times that the API server was ready again after an outage.
     recoveries: tokio::sync::watch::Sender<u64>,
@@ -152,14 +154,24 @@ impl PodCache {
     /// Records interruptions while the API server hangs, which a watch notices only after minutes, or denies all requests. Never returns.
     /// `on_version` gets the version of the server after each check.
     pub async fn detect_interruptions(self, on_version: impl Fn(String)) {
-        let client = self.watch.api.clone().into_client();
-        let mut watch_backoff = Duration::ZERO;
+        tokio::join!(self.detect_pauses(), self.check_server(on_version));
+    }
+
+    async fn detect_pauses(&self) {
         loop {
             {
                 let mut index = lock(&self.index);
                 index.detect_pause();
                 index.checked_at = Some(tokio::time::Instant::now());
             }
+            tokio::time::sleep(PAUSE_CHECK_INTERVAL).await;
+        }
+    }
+
+    async fn check_server(&self, on_version: impl Fn(String)) {
+        let client = self.watch.api.clone().into_client();
+        let mut watch_backoff = Duration::ZERO;
+        loop {
             tokio::time::sleep(HEARTBEAT_INTERVAL).await;
             let response = tokio::time::timeout(RESPONSE_TIMEOUT, client.apiserver_version()).await;
             // A watch that is denied pauses for about as long as the denial has lasted.
@@ -261,7 +273,7 @@ fn log_failure(failure: &ApiFailure) {
 impl PodIndex {
     /// Records an interruption if a check is overdue, because the process or its machine was paused.
     fn detect_pause(&mut self) {
-        if self.checked_at.take_if(|at| at.elapsed() > HEARTBEAT_INTERVAL + 2 * RESPONSE_TIMEOUT).is_some() {
+        if self.checked_at.take_if(|at| at.elapsed() > RESPONSE_TIMEOUT).is_some() {
             self.interrupted_at = self.interrupted_at.max(Some(Instant::now()));
         }
     }
@@ -526,7 +538,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn pause_of_process_is_interruption() {
         let mut index = PodIndex { checked_at: Some(tokio::time::Instant::now()), ..PodIndex::default() };
-        for (seconds, is_interrupted) in [(7, false), (7, true)] {
+        for (seconds, is_interrupted) in [(4, false), (2, true)] {
             tokio::time::advance(Duration::from_secs(seconds)).await;
             index.detect_pause();
             assert_eq!(index.interrupted_at.is_some(), is_interrupted);
