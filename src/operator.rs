@@ -454,6 +454,7 @@ async fn run(mut options: Options) -> Result<(), StartError> {
                 network_policy_enforced: options.helpers.network_policy_enforced,
             },
         };
+        tokio::spawn(soak_net::clock::detect_pauses());
         let operator = Operator::start(client, settings, metrics, health).await.map_err(StartError::Api)?;
         info!(version = env!("CARGO_PKG_VERSION"), "operator started");
         let lost = leadership.as_ref().map(Leadership::wait_until_lost);

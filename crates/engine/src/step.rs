@@ -472,7 +472,7 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
 fn fail_with_unknown_result(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Context<'_>) {
     step.reason = reason::RESULT_UNKNOWN.into();
     step.message =
-        "the result is lost, because the operator restarted, lost the connection or got a server error; the request may have succeeded, \
+        "the result is lost, because the operator restarted, was paused, lost the connection or got a server error; the request may have succeeded, \
          so only `retry` repeats it"
             .into();
     step.transient = Some(false);
@@ -504,7 +504,7 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
         if let Some(unreachable) = unreachable {
             set_message(step, reason::CLUSTER_UNREACHABLE, &unreachable.message);
         }
-        let was_interrupted = context.observations.since.zip(step.started_at).is_some_and(|(since, at)| at < since);
+        let was_interrupted = context.resumed_at().zip(step.started_at).is_some_and(|(resumed, at)| at < resumed);
         if was_interrupted && matches!(input.plan.action, Action::Http(_)) {
             // The time without an operator must not count as the response time of the server.
             step.started_at = Some(context.now);

@@ -2,9 +2,11 @@
 //!
 //! A system clock that is wrong for some seconds must neither stop a run nor prolong a fault. So time is measured with the monotonic
 //! clock, from the system time at the start of the process. A step of the system clock counts once it has lasted.
+//!
+//! The clock also detects pauses of the process or its machine.
 
 use std::{
-    sync::{LazyLock, PoisonError},
+    sync::{LazyLock, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -14,12 +16,41 @@ use chrono::{DateTime, TimeDelta, Utc};
 const CONFIRMATION: Duration = Duration::from_mins(1);
 /// Maximum difference between the clocks that doesn't count as a step. NTP adjusts the rate of both clocks alike.
 const TOLERANCE: TimeDelta = TimeDelta::seconds(1);
+/// Time without a read of the clock above which the process counts as paused.
+const MIN_PAUSE: TimeDelta = TimeDelta::seconds(5);
+/// Interval at which [`detect_pauses`] reads the clock.
+const TICK_INTERVAL: Duration = Duration::from_millis(500);
+
+fn lock() -> MutexGuard<'static, Clock> {
+    static CLOCK: LazyLock<Mutex<Clock>> = LazyLock::new(|| Mutex::new(Clock::new(Utc::now(), Instant::now())));
+    CLOCK.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// Returns the current time.
 pub fn now() -> DateTime<Utc> {
-    static CLOCK: LazyLock<std::sync::Mutex<Clock>> =
-        LazyLock::new(|| std::sync::Mutex::new(Clock::new(Utc::now(), Instant::now())));
-    CLOCK.lock().unwrap_or_else(PoisonError::into_inner).read(Utc::now(), Instant::now())
+    lock().read(Utc::now(), Instant::now())
+}
+
+/// Reads the clock regularly, so that a long time between two reads shows a pause. Never returns.
+pub async fn detect_pauses() {
+    let started_at = now();
+    lock().read_at = Some(started_at);
+    loop {
+        tokio::time::sleep(TICK_INTERVAL).await;
+        now();
+    }
+}
+
+/// Returns the end of the latest pause. A forward step of the system clock also counts as a pause.
+pub fn resumed_at() -> Option<DateTime<Utc>> {
+    let mut clock = lock();
+    clock.read(Utc::now(), Instant::now());
+    clock.resumed_at
+}
+
+/// Returns whether the process was paused after `at`. A duration or a timeout that started at `at` then says nothing about a server.
+pub fn was_paused_since(at: DateTime<Utc>) -> bool {
+    resumed_at() > Some(at)
 }
 
 /// Returns the time from now until `at`, which is a millisecond if `at` has passed.
@@ -33,15 +64,29 @@ struct Clock {
     since: Instant,
     /// Unconfirmed step of the system clock, and the time at which it was detected.
     step: Option<(TimeDelta, Instant)>,
+    /// Result of the latest read. `None` until [`detect_pauses`] runs.
+    read_at: Option<DateTime<Utc>>,
+    resumed_at: Option<DateTime<Utc>>,
 }
 
 impl Clock {
     const fn new(system: DateTime<Utc>, at: Instant) -> Self {
-        Self { origin: system, since: at, step: None }
+        Self { origin: system, since: at, step: None, read_at: None, resumed_at: None }
     }
 
     /// Returns the time at `at`, when the system clock shows `system`.
     fn read(&mut self, system: DateTime<Utc>, at: Instant) -> DateTime<Utc> {
+        let time = self.convert(system, at);
+        if let Some(previous) = self.read_at {
+            self.read_at = Some(time);
+            // After a backward step, an earlier pause must not end in the future.
+            self.resumed_at = if time - previous > MIN_PAUSE { Some(time) } else { self.resumed_at.min(Some(time)) };
+        }
+        time
+    }
+
+    /// Converts `at` to a date. If a change of the system clock persists, uses the new system time.
+    fn convert(&mut self, system: DateTime<Utc>, at: Instant) -> DateTime<Utc> {
         let time = self.origin + TimeDelta::from_std(at - self.since).unwrap_or(TimeDelta::MAX);
         let difference = system - time;
         if difference.abs() <= TOLERANCE {
@@ -54,7 +99,7 @@ impl Clock {
                     return time;
                 }
                 tracing::warn!(seconds = difference.as_seconds_f64(), "system clock changed");
-                *self = Self::new(system, at);
+                (self.origin, self.since, self.step) = (system, at, None);
                 system
             }
             _ => {
@@ -89,5 +134,16 @@ mod tests {
         assert_eq!(read(80, -600), -520, "the change has lasted for a minute");
         assert_eq!(read(81, -600), -519);
         assert_eq!(read(82, 0), -518);
+    }
+
+    #[test]
+    fn long_time_between_reads_is_pause() {
+        let (start, began) = (DateTime::UNIX_EPOCH, Instant::now());
+        let mut clock = Clock { read_at: Some(start), ..Clock::new(start, began) };
+        for (seconds, expected) in [(4, None), (8, None), (14, Some(14)), (15, Some(14))] {
+            let elapsed = Duration::from_secs(seconds);
+            clock.read(start + elapsed, began + elapsed);
+            assert_eq!(clock.resumed_at.map(|at| at.timestamp()), expected);
+        }
     }
 }

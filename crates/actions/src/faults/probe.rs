@@ -9,7 +9,7 @@ use super::FaultContext;
 use crate::monitors::empty_response;
 use soak_api::text;
 use soak_net::{
-    fair,
+    clock, fair,
     request::{self, Networks, Request},
 };
 use soak_plan::{
@@ -76,7 +76,14 @@ pub(super) async fn send_probe(
     let body = probe.body.as_deref().map(text).transpose()?;
     let headers = probe.headers.iter().map(|header| (header.name.as_str(), header.value.as_str()));
     let request = Request::new(&text(&probe.url)?, probe.method.as_deref(), headers, body, None)?;
-    let response = match tokio::time::timeout(TIMEOUT, request::send(&request, networks)).await {
+    let result = loop {
+        let sent_at = clock::now();
+        let result = tokio::time::timeout(TIMEOUT, request::send(&request, networks)).await;
+        if !clock::was_paused_since(sent_at) {
+            break result;
+        }
+    };
+    let response = match result {
         Ok(Err(failure)) if !failure.transient => return Err(failure.to_string()),
         Ok(result) => result.map_err(|failure| failure.to_string()),
         Err(_) => Err(format!("no response within {} s", TIMEOUT.as_secs())),

@@ -226,6 +226,10 @@ async fn run_monitor(
         let evaluation = AssertUnwindSafe(evaluation).catch_unwind().await;
         let evaluation = evaluation
             .unwrap_or_else(|_| Err(MonitorError("internal error while fetching data; please report this bug".into())));
+        if clock::was_paused_since(started_at) {
+            ticks.reset_immediately();
+            continue;
+        }
         next_evaluation = Instant::now() + CHANGE_DELAY;
         let since = *waiting_since.get_or_insert(started_at);
         let Some(evaluation) = evaluation.transpose() else { continue };

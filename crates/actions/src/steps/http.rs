@@ -20,7 +20,11 @@ use soak_net::{
     cluster::access::Permission,
     request::{Request, RequestFailure, ServiceRequest, send},
 };
-use soak_plan::{expr::Scope, observations::StepResult};
+use soak_plan::{
+    expr::{Condition, Scope},
+    observations::{StepObservation, StepResult},
+    plan::StepPlan,
+};
 
 const DEFAULT_EXPECTATION: &str = "response.status < 400";
 
@@ -37,7 +41,8 @@ impl StepKind for HttpStep {
             Ok(request) => request,
             Err(result) => return StartedStep::finished(result),
         };
-        let spent = (clock::now() - ctx.started_at).to_std().unwrap_or_default();
+        let sent_at = clock::now();
+        let spent = (sent_at - ctx.started_at).to_std().unwrap_or_default();
         let left = ctx.step.timeout.as_std().saturating_sub(spent);
         let started = Instant::now();
         let response = async {
@@ -53,6 +58,10 @@ impl StepKind for HttpStep {
         };
         let milliseconds = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
         let has_succeeded = matches!(&response, Ok(Ok(response)) if response["status"].as_u64() < Some(400));
+        let depends_on_time = !matches!(response, Ok(Ok(_))) || has_succeeded && reads_duration(ctx.step);
+        if depends_on_time && clock::was_paused_since(sent_at) {
+            return StartedStep::without_handle(StepObservation::ResultUnknown);
+        }
         if self.service.is_some()
             && !has_succeeded
             && let Err(message) = ctx.cluster.confirm_service_proxy().await
@@ -87,6 +96,13 @@ impl StepKind for HttpStep {
         }
         vec![access.object_permission(proxy_verb(self.method.as_deref())).with_subresource("proxy")]
     }
+}
+
+/// Returns whether the condition or an output of a step reads the response time.
+fn reads_duration(step: &StepPlan) -> bool {
+    let outputs = step.outputs.iter().flat_map(|(_, expression)| expression.references());
+    let mut references = step.success_condition.iter().flat_map(Condition::references).chain(outputs);
+    references.any(|it| it.variable == "response" && it.field.is_none_or(|field| field == "durationMilliseconds"))
 }
 
 enum HttpRequest {
@@ -160,7 +176,6 @@ mod tests {
 
     use super::*;
     use crate::steps::test_context::with_step;
-    use soak_plan::observations::StepObservation;
 
     /// Executes a step with a simulated API server, which returns `answer`. Returns the result and the paths of the requests.
     async fn run(http: Value, answer: Value) -> (StepObservation, Vec<String>) {

@@ -38,8 +38,6 @@ const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
 const READY_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause between the requests that show whether the API server hangs.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
-/// Interval at which the operator checks whether its process was paused.
-const PAUSE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Time without a response after which an API server counts as hanging.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -69,8 +67,6 @@ struct PodIndex {
     is_unreachable: bool,
     /// End of the last interruption of watches.
     interrupted_at: Option<Instant>,
-    /// Time of the latest check for a pause of the process.
-    checked_at: Option<tokio::time::Instant>,
     /// Number of times that the API server was ready again after an outage.
     recoveries: tokio::sync::watch::Sender<u64>,
 }
@@ -146,29 +142,14 @@ impl PodCache {
 
     /// Returns the end of the last interruption of watches, which can be in the future. During an outage, the time advances every few seconds.
     pub fn interrupted_at(&self) -> Option<DateTime<Utc>> {
-        let mut index = lock(&self.index);
-        index.detect_pause();
-        index.interrupted_at.map(|at| clock::now() - at.elapsed() + at.saturating_duration_since(Instant::now()))
+        let to_date = |at: Instant| clock::now() - at.elapsed() + at.saturating_duration_since(Instant::now());
+        let index = lock(&self.index);
+        index.interrupted_at.map(to_date).max(clock::resumed_at())
     }
 
     /// Records interruptions while the API server hangs, which a watch notices only after minutes, or denies all requests. Never returns.
     /// `on_version` gets the version of the server after each check.
     pub async fn detect_interruptions(self, on_version: impl Fn(String)) {
-        tokio::join!(self.detect_pauses(), self.check_server(on_version));
-    }
-
-    async fn detect_pauses(&self) {
-        loop {
-            {
-                let mut index = lock(&self.index);
-                index.detect_pause();
-                index.checked_at = Some(tokio::time::Instant::now());
-            }
-            tokio::time::sleep(PAUSE_CHECK_INTERVAL).await;
-        }
-    }
-
-    async fn check_server(&self, on_version: impl Fn(String)) {
         let client = self.watch.api.clone().into_client();
         let mut watch_backoff = Duration::ZERO;
         loop {
@@ -271,13 +252,6 @@ fn log_failure(failure: &ApiFailure) {
 }
 
 impl PodIndex {
-    /// Records an interruption if a check is overdue, because the process or its machine was paused.
-    fn detect_pause(&mut self) {
-        if self.checked_at.take_if(|at| at.elapsed() > RESPONSE_TIMEOUT).is_some() {
-            self.interrupted_at = self.interrupted_at.max(Some(Instant::now()));
-        }
-    }
-
     /// Returns the existing and the deleted pods of a run.
     fn pods_of_run(&self, namespace: &str, run_uid: &str) -> impl Iterator<Item = &Arc<PodSummary>> {
         let pods = self.runs.get(&(namespace.to_owned(), run_uid.to_owned()));
@@ -533,16 +507,6 @@ mod tests {
         tokio::spawn(pods.clone().detect_interruptions(drop));
         tokio::time::sleep(2 * MAX_BACKOFF).await;
         assert!(pods.interrupted_at() > Some(started + MAX_BACKOFF / 2));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn pause_of_process_is_interruption() {
-        let mut index = PodIndex { checked_at: Some(tokio::time::Instant::now()), ..PodIndex::default() };
-        for (seconds, is_interrupted) in [(4, false), (2, true)] {
-            tokio::time::advance(Duration::from_secs(seconds)).await;
-            index.detect_pause();
-            assert_eq!(index.interrupted_at.is_some(), is_interrupted);
-        }
     }
 
     #[test]
