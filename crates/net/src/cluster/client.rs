@@ -28,7 +28,7 @@ use lru::LruCache;
 use serde::Deserialize;
 use tower::{BoxError, Service, ServiceBuilder};
 
-use super::{error::DeadlineExceeded, object::MAX_UID};
+use super::{error::DeadlineExceeded, object::MAX_UID, storage};
 use crate::{
     fair::{self, FairPermit, FairSemaphore, NAMESPACE},
     log_limit::LogLimit,
@@ -293,6 +293,9 @@ impl Service<Request<Body>> for LimitedService {
                                 && !serde_json::from_slice::<Page>(input.as_ref())?.is_within_limits();
                         if is_too_large {
                             return Err(TooLarge { limit: MAX_RESPONSE }.into());
+                        }
+                        if !remote {
+                            storage::inspect_response(parts.status, input.as_ref());
                         }
                         Full::new(Bytes::from_owner(input)).map_err(BoxError::from).boxed_unsync()
                     }

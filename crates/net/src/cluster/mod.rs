@@ -13,6 +13,7 @@ pub mod object;
 pub mod pod_summary;
 pub mod pods;
 mod stalls;
+mod storage;
 pub mod success_cache;
 pub mod watches;
 

@@ -15,6 +15,7 @@ use super::{
     error::{ApiFailure, Class},
     pod_summary::{WatchedPod, find_run},
     stalls::detect_stalls,
+    storage,
     watch_loop::{MAX_BACKOFF, WatchSelector, watch_objects},
 };
 use crate::{
@@ -144,13 +145,31 @@ impl PodCache {
     pub fn interrupted_at(&self) -> Option<DateTime<Utc>> {
         let to_date = |at: Instant| clock::now() - at.elapsed() + at.saturating_duration_since(Instant::now());
         let index = lock(&self.index);
-        index.interrupted_at.map(to_date).max(clock::resumed_at())
+        let full_at = storage::full_at().filter(|_| index.remote_namespace.is_none());
+        index.interrupted_at.max(full_at).map(to_date).max(clock::resumed_at())
     }
 
-    /// Records interruptions while the API server hangs, which a watch notices only after minutes, or denies all requests. Never returns.
+    /// Records interruptions while the API server hangs, denies all requests or can't reach etcd. Never returns.
     /// `on_version` gets the version of the server after each check.
     pub async fn detect_interruptions(self, on_version: impl Fn(String)) {
         let client = self.watch.api.clone().into_client();
+        tokio::join!(self.check_server(&client, on_version), self.check_storage(&client));
+    }
+
+    async fn check_storage(&self, client: &Client) {
+        let mut ready_at = tokio::time::Instant::now();
+        loop {
+            tokio::time::sleep(HEARTBEAT_INTERVAL).await;
+            if storage::check(client).await.is_ok() {
+                ready_at = tokio::time::Instant::now();
+            } else if ready_at.elapsed() > RESPONSE_TIMEOUT {
+                let mut index = lock(&self.index);
+                index.interrupted_at = index.interrupted_at.max(Some(Instant::now()));
+            }
+        }
+    }
+
+    async fn check_server(&self, client: &Client, on_version: impl Fn(String)) {
         let mut watch_backoff = Duration::ZERO;
         loop {
             tokio::time::sleep(HEARTBEAT_INTERVAL).await;
@@ -519,5 +538,19 @@ mod tests {
             index.handle_event(Event::Apply(deleted), Instant::now());
         }
         assert_eq!(index.pods_of_run("n", "run-1").next().unwrap().deletion_requested_at(), Some(DateTime::UNIX_EPOCH));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unreachable_etcd_counts_as_interruption() {
+        let respond = |_: http::Request<Body>| async {
+            http::Response::builder().status(500).body(Body::from(b"[-]etcd failed: reason withheld".to_vec()))
+        };
+        let client = Client::new(tower::service_fn(respond), "n");
+        let pods = PodCache::new_remote(&client, "n", Arc::new(|_| {}), Arc::new(|_, _| {}));
+        tokio::spawn(pods.clone().detect_interruptions(drop));
+        for is_interrupted in [false, true] {
+            tokio::time::sleep(RESPONSE_TIMEOUT).await;
+            assert_eq!(pods.interrupted_at().is_some(), is_interrupted);
+        }
     }
 }

@@ -23,10 +23,11 @@ use super::{
     client::{Account, connect_restricted},
     confirm::{Confirmation, retry_until_confirmed},
     connections::{ConnectionHealth, KubeconfigRef, SharedState, lock, wake_users},
-    error::{ApiFailure, Class, DeadlineExceeded, classify},
+    error::{ApiFailure, Class, classify},
     kubeconfig,
     object::is_path_segment,
     pods::AbortOnDrop,
+    storage,
     watch_loop::{WatchSelector, watch_objects},
 };
 use crate::{
@@ -81,21 +82,6 @@ struct Connection {
 }
 
 impl Connection {
-    /// Returns an error if the API server can't reach its storage. Such a server still returns its version and denies requests.
-    async fn check_storage(&self) -> Result<(), ApiFailure> {
-        let mut request = http::Request::default();
-        *request.uri_mut() = http::Uri::from_static("/readyz");
-        match timeout(CHECK_TIMEOUT, self.client.request_text(request)).await {
-            Ok(Err(kube::Error::Api(status))) if status.message.contains("[-]etcd") => {
-                Err(ApiFailure::definite(Class::Transient, "the API server can't reach etcd"))
-            }
-            Err(_) => {
-                Err(ApiFailure::definite(Class::Transient, DeadlineExceeded(CHECK_TIMEOUT.as_secs()).to_string()))
-            }
-            Ok(_) => Ok(()),
-        }
-    }
-
     /// Returns the identity of the cluster. A denial is confirmed unless the server is `ready`.
     async fn identity(&self, ready: bool) -> Result<String, ApiFailure> {
         let namespaces: Api<Namespace> = Api::all(self.client.clone());
@@ -107,7 +93,8 @@ impl Connection {
                 Ok(uid.map_or_else(|| self.endpoint.clone(), |uid| format!("uid:{uid},{}", self.endpoint)))
             }
             Err(failure) if failure.class == Class::Forbidden => {
-                self.check_storage().await.map(|()| self.endpoint.clone())
+                // A denied request doesn't prove that the server can reach etcd.
+                storage::check(&self.client).await.map(|()| self.endpoint.clone())
             }
             Err(failure) if failure.class.is_transient() => Err(failure),
             Err(failure) => {
