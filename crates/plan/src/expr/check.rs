@@ -10,6 +10,7 @@ use super::{
     ExprError, MAX_DEPTH, MAX_LOOPS, VariableNames,
     constants::check_constant,
     error::{Quoted, SourceLocation},
+    fields::Field,
     functions::{self, CallStyle, Function},
     operands::find_mistake,
     types::{Type, infer_binary},
@@ -138,11 +139,7 @@ impl Checker<'_> {
     fn infer_select(&mut self, expr: &IdedExpr, select: &SelectExpr, depth: usize) -> Result<Type, ExprError> {
         if let Some(variable) = self.as_variable(&select.operand) {
             self.add_reference(variable, Some(&select.field), select.test);
-            return Ok(match (variable, select.field.as_str()) {
-                _ if select.test => Type::Bool,
-                ("response", "status") => Type::Int,
-                _ => Type::for_fields(variable),
-            });
+            return self.infer_field(expr, select);
         }
         if !select.test && qualified_name(expr).is_some_and(|name| functions::TYPE_NAMES.contains(&name.as_str())) {
             return Ok(Type::Type);
@@ -152,7 +149,21 @@ impl Checker<'_> {
             let hint = if self.is_after_dash(&select.operand) { DASH_HINT } else { "" };
             return Err(self.type_error(expr, format!("{operand} has no field `{}`{hint}", select.field)));
         }
-        Ok(if select.test { Type::Bool } else { Type::Dyn })
+        self.infer_field(expr, select)
+    }
+
+    fn infer_field(&self, expr: &IdedExpr, select: &SelectExpr) -> Result<Type, ExprError> {
+        match Field::find(expr, |it| self.as_variable(it)) {
+            Some(field) => field.infer().map_err(|problem| self.type_error(expr, problem)),
+            None => Ok(if select.test { Type::Bool } else { Type::Dyn }),
+        }
+    }
+
+    /// Returns a message if an expression compares a field with a value that the field can never have.
+    fn find_impossible_value(&self, operator: &str, left: &IdedExpr, right: &IdedExpr) -> Option<String> {
+        let find = |field, other| Field::find(field, |it| self.as_variable(it))?.find_impossible_value(other);
+        let is_equality = [operators::EQUALS, operators::NOT_EQUALS, operators::IN].contains(&operator);
+        find(left, right).or_else(|| find(right, left)).filter(|_| is_equality)
     }
 
     fn infer_comprehension(&mut self, comprehension: &ComprehensionExpr, depth: usize) -> Result<Type, ExprError> {
@@ -218,8 +229,9 @@ impl Checker<'_> {
             (name, [left, right]) if super::explain::is_operator(name) => {
                 let types = (self.infer(left, depth)?, self.infer(right, depth)?);
                 let result = infer_binary(name, types.0, types.1).map_err(|problem| self.type_error(expr, problem))?;
-                match find_mistake(name, [(left, types.0), (right, types.1)], result) {
-                    Some(problem) => Err(self.type_error(expr, problem.to_owned())),
+                let mistake = find_mistake(name, [(left, types.0), (right, types.1)], result).map(str::to_owned);
+                match mistake.or_else(|| self.find_impossible_value(name, left, right)) {
+                    Some(problem) => Err(self.type_error(expr, problem)),
                     None => Ok(result),
                 }
             }

@@ -13,6 +13,7 @@ mod constants;
 mod environment;
 mod error;
 mod explain;
+mod fields;
 mod functions;
 mod meter;
 mod operands;

@@ -21,7 +21,7 @@ fn scope() -> Scope {
             "steps",
             json!({ "load": { "outputs": { "p95": 87.5, "requests": 1200 } }, "backups-enabled": { "outputs": {} } }),
         )
-        .with("phases", json!({ "activation": { "p95": "80s" } }))
+        .with("phases", json!({ "activation": { "durationMilliseconds": 80_000 } }))
         .with(
             "object",
             json!({
