@@ -282,6 +282,8 @@ fn evaluate_job(job: &Value, stopping: bool) -> StepObservation {
     let message = if holds("FailureTarget").is_some_and(|condition| condition["reason"] == reason::DEADLINE_EXCEEDED) {
         // The Job controller counts the pods that it stops as failed.
         "the Job is stopping its pods".to_owned()
+    } else if job["spec"]["suspend"] == true {
+        "the Job is suspended".to_owned()
     } else if [active, succeeded, failed] == [0; 3] {
         // The Job controller reports a rejected pod only in an event.
         "the Job has no pods yet; its events name the cause, such as a quota".to_owned()
