@@ -64,15 +64,9 @@ pub(super) fn record(
     }
 }
 
-/// Returns whether a wait for monitors or watches counts as an outage. If a monitor has failed on a reachable cluster, the
-/// system under test may be the cause.
-pub(super) fn is_evaluation_late(
-    due_at: DateTime<Utc>,
-    failure: Option<(&str, String)>,
-    context: &mut Context<'_>,
-) -> bool {
-    let is_outage = failure.is_none_or(|(reason, _)| reason == reason::CLUSTER_UNREACHABLE);
-    context.outdated_until().is_some() || is_outage && context.has_reached(due_at + USUAL_START_TIME)
+/// Returns whether a wait for monitors or watches counts as an outage.
+pub(super) fn is_evaluation_late(due_at: DateTime<Utc>, waits_for_system: bool, context: &mut Context<'_>) -> bool {
+    context.outdated_until().is_some() || !waits_for_system && context.has_reached(due_at + USUAL_START_TIME)
 }
 
 /// Returns whether to postpone an expired timeout. The delayed steps may still start, which extends the `deadline`.

@@ -168,8 +168,8 @@ pub(super) fn advance(
             let conditions = if starts { count_conditions(step_plan, status, context.now) } else { 0 };
             let due_at = status.due_at.take().unwrap_or(context.now);
             if conditions > 0 && monitor::delays_conditions(section, &step_plan.conditions(), due_at, context) {
-                let failure = monitor::find_failure(section, &step_plan.conditions(), context);
-                phase.had_outage |= outages::is_evaluation_late(due_at, failure, context);
+                let waits_for_system = monitor::waits_for_system(section, &step_plan.conditions(), context);
+                phase.had_outage |= outages::is_evaluation_late(due_at, waits_for_system, context);
                 status.due_at = Some(due_at);
                 continue;
             }
@@ -209,7 +209,9 @@ fn stop_background_steps(
     if is_searching_steps(plan, phase, &section.key, context) || awaits_observation(plan, phase, &section.key, context)
     {
         let finished_at = phase.steps.iter().filter_map(|step| step.finished_at).max();
-        phase.had_outage |= finished_at.is_some_and(|at| outages::is_evaluation_late(at, None, context));
+        // If all watches are current, the operator only confirms that an object was deleted.
+        let are_watches_current = phase.steps.iter().all(|it| it.cluster.is_none() && !step::is_outdated(it, context));
+        phase.had_outage |= finished_at.is_some_and(|at| outages::is_evaluation_late(at, are_watches_current, context));
         return;
     }
     for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps) {
@@ -234,8 +236,8 @@ fn is_phase_wanted(
     let has_started = phase.steps.iter().any(|step| step.state != StepState::Waiting || step.attempt > 0);
     let Some(when) = plan.when.as_ref().filter(|_| !has_started && !section.suspended) else { return true };
     if monitor::delays_conditions(section, &std::iter::once(when), phase.started_at, context) {
-        let failure = monitor::find_failure(section, &std::iter::once(when), context);
-        phase.had_outage |= outages::is_evaluation_late(phase.started_at, failure, context);
+        let waits_for_system = monitor::waits_for_system(section, &std::iter::once(when), context);
+        phase.had_outage |= outages::is_evaluation_late(phase.started_at, waits_for_system, context);
         return false;
     }
     let result = match monitor::find_failure(section, &std::iter::once(when), context) {

@@ -153,7 +153,7 @@ fn advance_phases(
         && section.failure.is_none()
         && monitor::awaits_evaluation(plan, &status.roles, finished_at, context)
     {
-        current.had_outage |= outages::is_evaluation_late(finished_at, None, context);
+        current.had_outage |= outages::is_evaluation_late(finished_at, false, context);
         return;
     }
     // The tracked objects of a phase are deleted even if the phase has failed, unless they stay for inspection.

@@ -659,6 +659,17 @@ pub(super) fn find_failure<'a>(
     })
 }
 
+/// Returns whether a condition reads a monitor that has its objects, but failed to evaluate an expression.
+/// The system under test may not have set a field yet.
+pub(super) fn waits_for_system<'a>(
+    section: &SectionContext<'_>,
+    conditions: &(impl Iterator<Item = &'a Condition> + Clone),
+    context: &Context<'_>,
+) -> bool {
+    let monitors = section.monitors.iter().filter(|it| is_watched_for(it, conditions));
+    monitors.filter_map(|it| context.observations.monitors.get(&it.name)).any(MonitorObservation::has_expression_error)
+}
+
 fn is_watched_for<'a>(monitor: &MonitorPlan, conditions: &(impl Iterator<Item = &'a Condition> + Clone)) -> bool {
     monitor.is_watching() && conditions.clone().any(|condition| monitor.is_read_by(condition))
 }

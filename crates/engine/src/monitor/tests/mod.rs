@@ -508,16 +508,15 @@ fn pending_alerts_do_not_displace_alert_that_fails_cycle() {
 }
 
 #[test]
-fn wait_for_missing_object_of_monitor_is_not_outage() {
-    let monitor =
-        json!({"name": "m", "resource": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}, "value": "1"});
+fn wait_for_monitor_is_outage_unless_expression_fails() {
+    let monitor = json!({"name": "m", "resource": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}, "value": "dyn('unknown')"});
     let steps = json!([{"name": "a", "assert": {"conditions": [{"expression": "monitors.m.samples > 0"}]}}]);
-    for has_failed in [true, false] {
-        let mut world = start(json!({"monitors": [monitor], "phases": [{"name": "p", "steps": steps}]}));
-        if has_failed {
-            world.evaluate(1, None);
-        }
+    let start = || start(json!({"monitors": [monitor], "phases": [{"name": "p", "steps": steps}]}));
+    let (silent, mut denied, mut incomplete) = (start(), start(), start());
+    denied.evaluate(1, None);
+    incomplete.evaluate(1, Some(1.0));
+    for (mut world, is_outage) in [(silent, true), (denied, true), (incomplete, false)] {
         let phase = world.advance_seconds(20).current_section.unwrap().phases.remove(0);
-        assert_eq!((phase.had_outage, phase.delayed_at), (!has_failed, None));
+        assert_eq!((phase.had_outage, phase.delayed_at, phase.outcome), (is_outage, None, None));
     }
 }
