@@ -434,3 +434,31 @@ async fn monitor_without_permission_raises_alert_and_run_continues() {
     assert_eq!(status.cycles.succeeded, 1);
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn pause_of_operator_does_not_count_as_response_time() {
+    let namespace = namespace().await;
+    let operator = Operator::start(&namespace);
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let url = format!("http://{}/", listener.local_addr().unwrap());
+    let http = json!({"url": url, "successCondition": "response.durationMilliseconds < 8000"});
+    let alerts = json!([{"name": "Slow", "when": "response.durationMilliseconds >= 8000"}]);
+    let spec = json!({
+        "phases": [{"name": "work", "steps": [{"name": "get", "http": http}, {"name": "rest", "sleep": {"duration": "2s"}}]}],
+        "monitors": [{"name": "api", "interval": "1m", "http": {"url": url}, "alerts": alerts}],
+    });
+    namespace.create_run("paused", spec).await;
+    let accept = || wait_for("a request", || async { listener.accept().ok().map(|(stream, _)| stream) });
+    let requests = [accept().await, accept().await];
+    operator.signal("STOP");
+    tokio::time::sleep(std::time::Duration::from_secs(9)).await;
+    operator.signal("CONT");
+    listener.set_nonblocking(false).unwrap();
+    thread::spawn(move || {
+        requests.into_iter().chain(listener.incoming().flatten()).for_each(|it| respond(it, "200 OK"));
+    });
+    let status = namespace.wait_until_finished("paused").await.status.unwrap();
+    assert_eq!((status.cycles.succeeded, status.monitors()[0].fired), (1, 0), "{status:#?}");
+    namespace.delete().await;
+}

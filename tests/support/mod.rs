@@ -351,10 +351,15 @@ impl Operator {
         self.child.wait().unwrap();
     }
 
+    /// Sends a signal, such as `STOP`.
+    pub fn signal(&self, name: &str) {
+        Command::new("kill").args(["-s", name, &self.child.id().to_string()]).status().unwrap();
+    }
+
     /// Sends SIGTERM, as the kubelet does. Returns how long the operator took to exit, and whether it succeeded.
     pub fn terminate(mut self) -> (Duration, bool) {
         let start = Instant::now();
-        Command::new("kill").args(["-TERM", &self.child.id().to_string()]).status().unwrap();
+        self.signal("TERM");
         let status = self.child.wait().unwrap();
         (start.elapsed(), status.success())
     }
