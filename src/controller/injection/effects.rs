@@ -259,7 +259,7 @@ impl InjectionReconciler<'_> {
         } else {
             faults::revert(context, entry).await
         };
-        if context.has_failed_request.load(Ordering::Relaxed) || started_at.elapsed() > SLOW_TASK_TIME {
+        if context.had_outage.load(Ordering::Relaxed) || started_at.elapsed() > SLOW_TASK_TIME {
             self.cache.record_interruption();
         }
         self.classify_failure(observation)
@@ -399,7 +399,7 @@ impl InjectionReconciler<'_> {
             deadline: None,
             pending_until: None,
             has_patched: Arc::default(),
-            has_failed_request: Arc::default(),
+            had_outage: Arc::default(),
         }
     }
 
@@ -480,7 +480,7 @@ impl InjectionReconciler<'_> {
         let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);
         let mut recovery_watch: RecoveryWatch = self.cache.take_health();
         let mut recovery = faults::check_recovery(&context, &self.status().journal, &mut recovery_watch).await;
-        if std::mem::take(&mut recovery_watch.had_outage) {
+        if context.had_outage.load(Ordering::Relaxed) {
             self.cache.record_interruption();
         }
         // Until the effect appears, a healthy system doesn't prove a recovery.

@@ -305,7 +305,7 @@ pub(crate) async fn revert_failure(
 
 /// Returns the observation that makes the controller retry a revert after a failed request.
 fn retry_revert(ctx: &FaultContext<'_>, failure: &ApiFailure) -> EntryObservation {
-    ctx.has_failed_request.fetch_or(failure.class != Class::Conflict, Ordering::Relaxed);
+    ctx.had_outage.fetch_or(failure.class != Class::Conflict, Ordering::Relaxed);
     EntryObservation::Retrying { message: failure.message.clone() }
 }
 
@@ -423,7 +423,7 @@ mod tests {
             deadline: None,
             pending_until: None,
             has_patched: Arc::default(),
-            has_failed_request: Arc::default(),
+            had_outage: Arc::default(),
         };
         act(&ctx).await
     }

@@ -1,6 +1,9 @@
 //! Checks whether a fault has its effect, and whether the system has recovered from it.
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::atomic::Ordering,
+    time::{Duration, Instant},
+};
 
 use chrono::{DateTime, Utc};
 use kube::api::ListParams;
@@ -54,8 +57,6 @@ pub struct RecoveryWatch {
     /// Latest time at which a target may still have been shutting down.
     stopping_at: Option<Instant>,
     have_targets_stopped: bool,
-    /// Whether slow requests have delayed a check. The caller resets this field.
-    pub had_outage: bool,
 }
 
 impl RecoveryWatch {
@@ -176,7 +177,7 @@ pub async fn check_recovery(
         let has_reacted = watch.unhealthy_at.is_some() || ctx.plan.is_some_and(|plan| plan.effect.is_some());
         let requested_at = Instant::now();
         let shutdown = check_shutdowns(ctx, recovery, journal, has_reacted).await;
-        watch.had_outage |= requested_at.elapsed() > SLOW_READ;
+        ctx.had_outage.fetch_or(requested_at.elapsed() > SLOW_READ, Ordering::Relaxed);
         if shutdown.is_some() || watch.stopping_at.is_some() || requested_at.elapsed() > MAX_HEALTH_AGE {
             watch.stopping_at = Some(Instant::now());
         }
@@ -215,7 +216,7 @@ async fn refresh_object(
     let result = async { resolve(ctx, resource).await?.refresh().await }.await;
     // A cluster that hangs counts as unreachable, and the fault may have caused the hang.
     let has_hung = ctx.cluster.is_remote && requested_at.elapsed() > SLOW_READ;
-    watch.had_outage |= !ctx.cluster.is_remote && requested_at.elapsed() > SLOW_READ;
+    ctx.had_outage.fetch_or(!ctx.cluster.is_remote && requested_at.elapsed() > SLOW_READ, Ordering::Relaxed);
     if has_hung {
         (watch.healthy_since, watch.unhealthy_at) = (None, Some(clock::now()));
     }
