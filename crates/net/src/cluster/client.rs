@@ -28,7 +28,7 @@ use lru::LruCache;
 use serde::Deserialize;
 use tower::{BoxError, Service, ServiceBuilder};
 
-use super::{error::DeadlineExceeded, object::MAX_UID, storage};
+use super::{error::DeadlineExceeded, heartbeat, object::MAX_UID};
 use crate::{
     fair::{self, FairPermit, FairSemaphore, NAMESPACE},
     log_limit::LogLimit,
@@ -295,7 +295,7 @@ impl Service<Request<Body>> for LimitedService {
                             return Err(TooLarge { limit: MAX_RESPONSE }.into());
                         }
                         if !remote {
-                            storage::inspect_response(parts.status, input.as_ref());
+                            heartbeat::inspect_response(parts.status, input.as_ref());
                         }
                         Full::new(Bytes::from_owner(input)).map_err(BoxError::from).boxed_unsync()
                     }

@@ -8,12 +8,12 @@ pub mod client;
 pub mod confirm;
 pub mod connections;
 pub mod error;
+mod heartbeat;
 pub mod kinds;
 pub mod object;
 pub mod pod_summary;
 pub mod pods;
 mod stalls;
-mod storage;
 pub mod success_cache;
 pub mod watches;
 

@@ -13,10 +13,10 @@ use tokio::task::AbortHandle;
 use super::{
     OnWatchFailure, RunRef, Wake,
     error::{ApiFailure, Class},
+    heartbeat,
     pod_summary::{WatchedPod, find_run},
     stalls::detect_stalls,
-    storage,
-    watch_loop::{MAX_BACKOFF, WatchSelector, watch_objects},
+    watch_loop::{WatchSelector, watch_objects},
 };
 use crate::{
     clock,
@@ -37,10 +37,6 @@ const DELETED_POD_TTL: Duration = Duration::from_mins(10);
 const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
 /// Interval at which the readiness of an unreachable API server is checked.
 const READY_INTERVAL: Duration = Duration::from_secs(1);
-/// Pause between the requests that show whether the API server hangs.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
-/// Time without a response after which an API server counts as hanging.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Namespace and UID of a run. The namespace is included, because a pod of another tenant can name any run as its owner.
 type RunKey = (String, String);
@@ -145,7 +141,7 @@ impl PodCache {
     pub fn interrupted_at(&self) -> Option<DateTime<Utc>> {
         let to_date = |at: Instant| clock::now() - at.elapsed() + at.saturating_duration_since(Instant::now());
         let index = lock(&self.index);
-        let full_at = storage::full_at().filter(|_| index.remote_namespace.is_none());
+        let full_at = heartbeat::etcd_full_at().filter(|_| index.remote_namespace.is_none());
         index.interrupted_at.max(full_at).map(to_date).max(clock::resumed_at())
     }
 
@@ -153,38 +149,11 @@ impl PodCache {
     /// `on_version` gets the version of the server after each check.
     pub async fn detect_interruptions(self, on_version: impl Fn(String)) {
         let client = self.watch.api.clone().into_client();
-        tokio::join!(self.check_server(&client, on_version), self.check_storage(&client));
-    }
-
-    async fn check_storage(&self, client: &Client) {
-        let mut ready_at = tokio::time::Instant::now();
-        loop {
-            tokio::time::sleep(HEARTBEAT_INTERVAL).await;
-            if storage::check(client).await.is_ok() {
-                ready_at = tokio::time::Instant::now();
-            } else if ready_at.elapsed() > RESPONSE_TIMEOUT {
-                let mut index = lock(&self.index);
-                index.interrupted_at = index.interrupted_at.max(Some(Instant::now()));
-            }
-        }
-    }
-
-    async fn check_server(&self, client: &Client, on_version: impl Fn(String)) {
-        let mut watch_backoff = Duration::ZERO;
-        loop {
-            tokio::time::sleep(HEARTBEAT_INTERVAL).await;
-            let response = tokio::time::timeout(RESPONSE_TIMEOUT, client.apiserver_version()).await;
-            // A watch that is denied pauses for about as long as the denial has lasted.
-            let is_denied = matches!(&response, Ok(Err(kube::Error::Api(status))) if [401, 403].contains(&status.code));
-            watch_backoff =
-                if is_denied { MAX_BACKOFF.min(watch_backoff + HEARTBEAT_INTERVAL) } else { Duration::ZERO };
-            if is_denied || response.is_err() {
-                lock(&self.index).interrupted_at = Some(Instant::now() + watch_backoff);
-            }
-            if let Ok(Ok(version)) = response {
-                on_version(version.git_version);
-            }
-        }
+        let on_interruption = |until| {
+            let mut index = lock(&self.index);
+            index.interrupted_at = index.interrupted_at.max(Some(until));
+        };
+        heartbeat::run(&client, on_version, on_interruption).await;
     }
 
     /// Returns a counter that changes each time the API server is ready again after an outage.
@@ -369,6 +338,7 @@ impl PodIndex {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::{heartbeat::RESPONSE_TIMEOUT, watch_loop::MAX_BACKOFF};
     use kube::client::Body;
     use serde_json::json;
     use tower::BoxError;

@@ -24,10 +24,9 @@ use super::{
     confirm::{Confirmation, retry_until_confirmed},
     connections::{ConnectionHealth, KubeconfigRef, SharedState, lock, wake_users},
     error::{ApiFailure, Class, classify},
-    kubeconfig,
+    heartbeat, kubeconfig,
     object::is_path_segment,
     pods::AbortOnDrop,
-    storage,
     watch_loop::{WatchSelector, watch_objects},
 };
 use crate::{
@@ -94,7 +93,7 @@ impl Connection {
             }
             Err(failure) if failure.class == Class::Forbidden => {
                 // A denied request doesn't prove that the server can reach etcd.
-                storage::check(&self.client).await.map(|()| self.endpoint.clone())
+                heartbeat::check_etcd(&self.client).await.map(|()| self.endpoint.clone())
             }
             Err(failure) if failure.class.is_transient() => Err(failure),
             Err(failure) => {
