@@ -274,7 +274,9 @@ fn kustomize_builds_crds_separately() {
 fn kustomize_images_change_every_image() {
     let overlay = Path::new(env!("CARGO_TARGET_TMPDIR")).join("overlay");
     std::fs::create_dir_all(&overlay).unwrap();
-    std::os::unix::fs::symlink(checkout("deploy"), overlay.join("base")).ok();
+    // The link of an earlier test run can point to another checkout.
+    std::fs::remove_file(overlay.join("base")).ok();
+    std::os::unix::fs::symlink(checkout("deploy"), overlay.join("base")).unwrap();
     let text =
         "resources: [base]\nimages: [{name: localhost/soak-operator, newName: registry.example/soak, newTag: '1.2'}]\n";
     std::fs::write(overlay.join("kustomization.yaml"), text).unwrap();
