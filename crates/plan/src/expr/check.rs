@@ -153,15 +153,24 @@ impl Checker<'_> {
     }
 
     fn infer_field(&self, expr: &IdedExpr, select: &SelectExpr) -> Result<Type, ExprError> {
-        match Field::find(expr, |it| self.as_variable(it)) {
-            Some(field) => field.infer().map_err(|problem| self.type_error(expr, problem)),
-            None => Ok(if select.test { Type::Bool } else { Type::Dyn }),
-        }
+        let type_ = self.as_field(expr).map_or(Ok(Type::Dyn), Field::infer);
+        type_
+            .map(|type_| if select.test { Type::Bool } else { type_ })
+            .map_err(|problem| self.type_error(expr, problem))
+    }
+
+    fn as_field<'e>(&self, expr: &'e IdedExpr) -> Option<Field<'e>> {
+        Field::find(expr, |it| self.as_variable(it))
     }
 
     /// Returns a message if an expression compares a field with a value that the field can never have.
     fn find_impossible_value(&self, operator: &str, left: &IdedExpr, right: &IdedExpr) -> Option<String> {
-        let find = |field, other| Field::find(field, |it| self.as_variable(it))?.find_impossible_value(other);
+        if operator == operators::IN
+            && let Some(field) = self.as_field(right)
+        {
+            return field.find_impossible_key(left);
+        }
+        let find = |field, other| self.as_field(field)?.find_impossible_value(other);
         let is_equality = [operators::EQUALS, operators::NOT_EQUALS, operators::IN].contains(&operator);
         find(left, right).or_else(|| find(right, left)).filter(|_| is_equality)
     }
@@ -254,6 +263,9 @@ impl Checker<'_> {
         if let (Some(variable), Expr::Literal(LiteralValue::String(field))) = (self.as_variable(container), &key.expr) {
             self.add_reference(variable, Some(field.inner()), optional);
             return Ok(if optional { result } else { Type::for_fields(variable) });
+        }
+        if let Some(problem) = self.as_field(container).and_then(|field| field.find_impossible_key(key)) {
+            return Err(self.type_error(key, problem));
         }
         let type_ = self.infer(container, depth)?;
         let key_type = self.infer(key, depth)?;

@@ -51,6 +51,12 @@ pub(super) fn is_operator(name: &str) -> bool {
     )
 }
 
+/// Returns whether a failed call has compared two numbers. Such a comparison fails only for NaN.
+fn is_nan_comparison(function: &str, types: &[String]) -> bool {
+    super::types::operator_symbol(plain_name(function)).starts_with(['<', '>'])
+        && types.iter().all(|type_| ["double", "int", "uint"].contains(&type_.as_str()))
+}
+
 /// Returns the error for a failed evaluation of `expr`. `source` is its text.
 pub(super) fn explain(error: ExecutionError, expr: &IdedExpr, context: &Context<'_, '_>, source: &str) -> ExprError {
     let expression = Quoted::new(source);
@@ -61,6 +67,9 @@ pub(super) fn explain(error: ExecutionError, expr: &IdedExpr, context: &Context<
         ExecutionError::NoSuchKey(key) => return missing_key(&key, expr, context, expression),
         ExecutionError::FunctionError { function, message } => {
             format!("{}: {}", plain_name(&function), soak_api::text::cut(&message, MAX_MESSAGE))
+        }
+        ExecutionError::NoSuchOverload(error) if is_nan_comparison(error.function(), error.argument_types()) => {
+            "a compared value is NaN, for example from 0.0 / 0.0; check the divisor first".to_owned()
         }
         ExecutionError::NoSuchOverload(error) => {
             let types: Vec<String> = error

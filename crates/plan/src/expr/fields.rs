@@ -2,8 +2,13 @@
 //! be false in every cycle.
 
 use cel::common::ast::{Expr, IdedExpr, LiteralValue, operators};
+use serde::{Deserialize, de::value};
 
 use super::types::Type;
+use soak_api::{
+    names::reason,
+    status::{FailureClass, Outcome, StepState},
+};
 
 /// Variables that map names to entries, each with the fields of an entry.
 const ENTRY_FIELDS: [(&str, &[&str]); 4] = [
@@ -30,7 +35,7 @@ impl<'a> Field<'a> {
             _ => (&*select.operand, false),
         };
         let field = Self { variable: as_variable(root)?, name: &select.field };
-        (!select.test && is_entry == field.entry_fields().is_some()).then_some(field)
+        (is_entry == field.entry_fields().is_some()).then_some(field)
     }
 
     fn entry_fields(self) -> Option<&'static [&'static str]> {
@@ -60,15 +65,29 @@ impl<'a> Field<'a> {
             Expr::Literal(LiteralValue::String(text)) => text.inner(),
             _ => return None,
         };
-        let values: &[&str] = match (self.variable, self.name) {
-            ("steps", "state") => &["Waiting", "Active", "Stopping", "Succeeded", "Failed", "Stopped", "Skipped"],
-            ("phases", "outcome") => &["Succeeded", "Failed", "Inconclusive"],
-            ("failure", "class") => &["Transient", "Assertion", "Timeout", "Infrastructure"],
-            (_, name) if self.infer() == Ok(Type::Int) => {
+        let (name, input) = (self.name, value::StrDeserializer::<value::Error>::new(text));
+        let error = match (self.variable, name) {
+            ("steps", "state") => StepState::deserialize(input).err(),
+            ("phases", "outcome") => Outcome::deserialize(input).err(),
+            ("failure", "class") => FailureClass::deserialize(input).err(),
+            // Kubelets add their own reasons, so an unknown reason is not a mistake.
+            ("steps" | "failure", "reason") => {
+                let (known, _) = reason::ALL.iter().find(|(known, _)| known.eq_ignore_ascii_case(text))?;
+                return (*known != text).then(|| format!("reasons are case-sensitive; write \"{known}\""));
+            }
+            _ if self.infer() == Ok(Type::Int) => {
                 return Some(format!("`{name}` is a number; remove the quotes around the value"));
             }
-            _ => return None,
+            _ => None,
         };
-        (!values.contains(&text)).then(|| format!("`{}` must be compared with one of {}", self.name, values.join(", ")))
+        Some(format!("`{name}` must be compared with {}", error?.to_string().rsplit_once("expected ")?.1))
+    }
+
+    /// Returns a message if `key` is a literal that the field never has as a key.
+    pub(super) fn find_impossible_key(self, key: &IdedExpr) -> Option<String> {
+        let Expr::Literal(LiteralValue::String(key)) = &key.expr else { return None };
+        let has_uppercase = key.inner().contains(char::is_uppercase);
+        ((self.variable, self.name) == ("response", "headers") && has_uppercase)
+            .then(|| "header names must be lowercase".to_owned())
     }
 }

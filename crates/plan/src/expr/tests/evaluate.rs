@@ -104,6 +104,7 @@ fn evaluation_error_names_cause_and_fix() {
         ("object.spec.nothing.x == 1", &["null"]),
         ("object.spec.replicas + object.status.phase > 1", &["`+` does not take int and string"]),
         ("int(object.spec.replicas) / 0 == 1", &["division by zero"]),
+        ("0.0 / 0.0 < 0.01", &["NaN"]),
         ("object.status.conditions[5].type == 'x'", &["no element with this index"]),
         ("object.spec.replicas", &["returned int, expected a bool"]),
         ("duration(object.metadata.name) > duration('1s')", &["duration"]),
