@@ -220,11 +220,12 @@ async fn refresh_object(
     if has_hung {
         (watch.healthy_since, watch.unhealthy_at) = (None, Some(clock::now()));
     }
+    let is_gateway_denial = result.as_ref().is_err_and(ApiFailure::is_gateway_denial);
     let Err(ApiFailure { class, message, ambiguous }) = result else { return Ok(()) };
     ctx.cluster.check_connection();
     match class {
         Class::Forbidden | Class::AdmissionDenied => Err(RecoveryState::Unreadable { message }),
-        Class::Transient if !ctx.cluster.is_remote => Err(RecoveryState::Unreadable { message }),
+        Class::Transient if is_gateway_denial || !ctx.cluster.is_remote => Err(RecoveryState::Unreadable { message }),
         // A server that throttles new requests still serves its watches.
         Class::Transient if !(is_outdated || ambiguous || has_hung) => Ok(()),
         _ => Err(RecoveryState::Unhealthy { message }),

@@ -7,6 +7,9 @@ use soak_api::{limits, names::reason, text};
 /// Maximum length of the message of a failure in bytes. Failures are stored and copied, and a hostile server can return megabytes.
 const MAX_MESSAGE: usize = 4_096;
 
+/// Start of the message for a response with the status 403 that is not from the API server.
+const GATEWAY_DENIAL: &str = "a gateway in front of the API server denied the request";
+
 /// Class of a failed request. The classes require different reactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Class {
@@ -96,6 +99,11 @@ impl ApiFailure {
     /// Creates a failure of a request that the server has not executed.
     pub fn definite(class: Class, message: impl Into<String>) -> Self {
         Self { class, message: message.into(), ambiguous: false }
+    }
+
+    /// Returns whether a gateway in front of the API server has denied the request.
+    pub fn is_gateway_denial(&self) -> bool {
+        self.message.starts_with(GATEWAY_DENIAL)
     }
 
     /// Returns whether the object, its namespace or its kind does not exist.
@@ -238,8 +246,11 @@ fn classify_forbidden(status: &Status) -> ApiFailure {
     {
         // Caused by a LimitRange, or by a quota that requires limits.
         Class::Invalid
-    } else {
+    } else if text.contains("forbidden: ") {
         Class::AdmissionDenied
+    } else {
+        // The response is not from the API server. As with the status 401, the credentials may be accepted later.
+        return ApiFailure::definite(Class::Transient, format!("{GATEWAY_DENIAL}: {text}"));
     };
     let message = match class {
         Class::Forbidden => describe_denial(text).unwrap_or_else(|| text.clone()),
@@ -338,6 +349,8 @@ mod tests {
                 Class::ImpersonationDenied,
             ),
             (r#"admission webhook "w" denied the request: no"#, Class::AdmissionDenied),
+            (r#"pods "x" is forbidden: no PriorityClass with name p was found"#, Class::AdmissionDenied),
+            ("Access denied", Class::Transient),
         ] {
             let failure = status(403, "Forbidden", message);
             assert_eq!((failure.class, failure.ambiguous), (class, false), "{message}");

@@ -229,8 +229,7 @@ impl ConnectionTask {
                 self.publish((&connection.client, identity.as_str(), requests));
                 connection.published_identity = Some(identity);
             }
-            // Admission doesn't apply to reads, so this error means that a gateway has rejected the credentials.
-            Err(failure) if failure.class == Class::AdmissionDenied => {
+            Err(failure) if failure.is_gateway_denial() => {
                 return unhealthy(reason::UNAUTHORIZED, &failure.message);
             }
             Err(failure) => return unhealthy(reason::UNREACHABLE, &failure.message),

@@ -201,7 +201,10 @@ mod tests {
             async move {
                 let (code, body) = match (is_watch, fails) {
                     (false, _) => (200, json!({"metadata": {"resourceVersion": "1"}, "items": []})),
-                    (true, true) => (code, json!({"kind": "Status", "status": "Failure", "code": code})),
+                    (true, true) => (
+                        code,
+                        json!({"kind": "Status", "status": "Failure", "code": code, "message": r#"User "a" cannot watch"#}),
+                    ),
                     (true, false) => std::future::pending().await,
                 };
                 http::Response::builder().status(code).body(kube::client::Body::from(format!("{body}\n").into_bytes()))
@@ -221,7 +224,7 @@ mod tests {
             let (code, body) = if !request.uri().to_string().contains("watch=true") {
                 (200, r#"{"metadata": {"resourceVersion": "1"}, "items": []}"#)
             } else if Instant::now() < allowed_at {
-                (403, r#"{"kind": "Status", "status": "Failure", "code": 403}"#)
+                (403, r#"{"kind": "Status", "status": "Failure", "code": 403, "message": "User \"a\" cannot watch"}"#)
             } else {
                 std::future::pending().await
             };
