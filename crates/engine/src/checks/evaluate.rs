@@ -235,7 +235,7 @@ impl Evaluation<'_> {
         let count = self.samples.worst_case.as_ref()?.count().saturating_sub(self.samples.values.count());
         Some(if self.is_duration() {
             format!(
-                "; in {count} of the cycles, the duration is unknown, because the operator was down or could not reach the API server"
+                "; in {count} of the cycles, the duration is unknown, because the operator was down or its requests to an API server failed"
             )
         } else {
             format!("; {count} of the recoveries could not be measured, and may have taken too long")
