@@ -221,11 +221,15 @@ async fn large_log_keeps_last_lines_and_uses_little_memory() {
     let operator = Operator::start(&namespace);
     let line = "x".repeat(99);
     let text = format!("yes {line} | head -n 1048576; echo the last line");
-    namespace.create_run("log", single_step(json!({"pod": script(&text)}))).await;
-    let (phase, step) = finished_step(&namespace, "log").await;
-    assert_eq!(phase, RunPhase::Succeeded, "{step:#}");
-    let log = &step["log"];
-    assert_eq!(log["truncated"], true, "{step:#}");
+    // If the kubelet rotates the log just before the container exits, few lines remain. A second cycle covers that case.
+    let mut spec = single_step(json!({"pod": script(&text)}));
+    spec["cycles"] = json!(2);
+    namespace.create_run("log", spec).await;
+    let run = namespace.wait_until_finished("log").await;
+    let records = namespace.records(&run, "cycle").await;
+    assert_eq!(run.status.unwrap().phase, RunPhase::Succeeded, "{records:#?}");
+    let mut logs = records.iter().map(|record| &record["phases"][0]["steps"][0]["log"]);
+    let log = logs.find(|log| log["truncated"] == true).unwrap_or_else(|| panic!("{records:#?}"));
     let tail = log["text"].as_str().unwrap();
     assert!(tail.ends_with("the last line\n") && tail.len() <= 4_096, "{} bytes: {tail}", tail.len());
     let status = fs::read_to_string(format!("/proc/{}/status", operator.pid())).unwrap();
