@@ -63,9 +63,11 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
         }
         _ => BTreeMap::new(),
     };
+    let reconnected_at = ctx.clusters.operator_cluster().pods.reconnected_at().max(cache.failures.interrupted_at());
     Observations {
         since: Some(cache.observed_since()),
-        interrupted_at: ctx.clusters.operator_cluster().pods.interrupted_at().max(cache.failures.interrupted_at()),
+        interrupted_at: reconnected_at.max(soak_net::clock::resumed_at()),
+        reconnected_at,
         request_failed_at: cached.request_failed_at,
         // The reconciler knows the stored spec.
         spec_changed: false,

@@ -139,7 +139,7 @@ impl UnfinishedStep<'_> {
     /// Returns whether the step started soon after an outage of the operator's API server and is slow.
     fn may_wait_for_reconnect(&self, context: &Context<'_>) -> bool {
         let needs_controllers = !self.plan.action.is_internal() && !matches!(self.plan.action, Action::Http(_));
-        let times = self.status.started_at.zip(context.observations.interrupted_at);
+        let times = self.status.started_at.zip(context.observations.reconnected_at);
         needs_controllers
             && self.is_awaited()
             && times.is_some_and(|(started_at, outage_at)| {

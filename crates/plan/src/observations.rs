@@ -209,6 +209,8 @@ pub struct Observations {
     pub since: Option<DateTime<Utc>>,
     /// Latest time at which the operator could not watch its cluster.
     pub interrupted_at: Option<DateTime<Utc>>,
+    /// End of the latest outage of the operator's API server.
+    pub reconnected_at: Option<DateTime<Utc>>,
     /// Time of the latest failed or slow request to stop a step or to delete a tracked object.
     pub request_failed_at: Option<DateTime<Utc>>,
     /// Whether the spec was changed since the run attempt started. The plan is still that of the attempt, unless it is lost.

@@ -262,8 +262,8 @@ impl InjectionReconciler<'_> {
             // The status has times in milliseconds. More precise times would look like a change.
             let now = clock::now().trunc_subsecs(3);
             let started_at = Some(now - self.ctx.started_at.elapsed());
-            observations.reconnected_at = pods.interrupted_at();
-            observations.resumed_at = started_at.max(observations.reconnected_at);
+            observations.reconnected_at = pods.reconnected_at();
+            observations.resumed_at = started_at.max(pods.interrupted_at());
             observations.interrupted_at = observations.resumed_at.max(self.cache.interrupted_at());
             let InjectionDecision { status, effects, wake_at } =
                 injection::decide(plan.as_ref(), &self.injection, &observations, now);

@@ -109,6 +109,7 @@ pub struct World {
     pub blocks_deletions: bool,
     /// End of the last outage of the API server.
     pub interrupted_at: Option<DateTime<Utc>>,
+    pub reconnected_at: Option<DateTime<Utc>>,
     pub deleted: bool,
     /// Notifications that the receiver has accepted.
     pub notifications: Vec<Notification>,
@@ -165,6 +166,7 @@ impl World {
             outdated_steps: Vec::new(),
             blocks_deletions: false,
             interrupted_at: None,
+            reconnected_at: None,
             deleted: false,
             notifications: Vec::new(),
             receiver_available: true,
@@ -273,6 +275,7 @@ impl World {
             since: self.restarted_at,
             outdated_steps: self.outdated_steps.clone(),
             interrupted_at: self.interrupted_at,
+            reconnected_at: self.reconnected_at,
             request_failed_at: None,
             spec_changed: self.started_with().is_some(),
             steps,

@@ -139,10 +139,15 @@ impl PodCache {
 
     /// Returns the end of the last interruption of watches, which can be in the future. During an outage, the time advances every few seconds.
     pub fn interrupted_at(&self) -> Option<DateTime<Utc>> {
+        self.reconnected_at().max(clock::resumed_at())
+    }
+
+    /// Returns the same time as [`interrupted_at`](Self::interrupted_at), but ignores pauses of the operator. A pause doesn't affect other clients.
+    pub fn reconnected_at(&self) -> Option<DateTime<Utc>> {
         let to_date = |at: Instant| clock::now() - at.elapsed() + at.saturating_duration_since(Instant::now());
         let index = lock(&self.index);
         let full_at = heartbeat::etcd_full_at().filter(|_| index.remote_namespace.is_none());
-        index.interrupted_at.max(full_at).map(to_date).max(clock::resumed_at())
+        index.interrupted_at.max(full_at).map(to_date)
     }
 
     /// Records interruptions while the API server hangs, denies all requests or can't reach etcd. Never returns.
