@@ -587,7 +587,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn denied_read_does_not_prove_that_fault_is_absent() {
-        let denied = |_: &Request<Body>| Some(json!({"kind": "Status", "status": "Failure", "code": 403}));
+        let message = "User \"system:serviceaccount:n:soak\" cannot get resource \"configmaps\"";
+        let denied = move |_: &Request<Body>| {
+            Some(json!({"kind": "Status", "status": "Failure", "code": 403, "message": message}))
+        };
         let seen = perform(&[mode()], false, Duration::ZERO, EntryState::Planned, "n", denied).await;
         assert!(matches!(seen, EntryObservation::Retrying { .. }), "{seen:?}");
     }
