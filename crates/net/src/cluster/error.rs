@@ -229,7 +229,7 @@ fn classify_forbidden(status: &Status) -> ApiFailure {
     };
     let class = if cause("NamespaceTerminating") || text.contains("because it is being terminated") {
         Class::NamespaceTerminating
-    } else if text.contains("exceeded quota") {
+    } else if text.contains("exceeded quota") || text.contains("status unknown for quota") {
         Class::QuotaExceeded
     } else if text.contains("violates PodSecurity") {
         Class::PodSecurity

@@ -95,6 +95,10 @@ impl Connection {
                 // A denied request doesn't prove that the server can reach etcd.
                 heartbeat::check_etcd(&self.client).await.map(|()| self.endpoint.clone())
             }
+            Err(failure) if failure.is_gateway_denial() => Err(ApiFailure {
+                message: format!("{failure}; the request was for the namespace kube-system"),
+                ..failure
+            }),
             Err(failure) if failure.class.is_transient() => Err(failure),
             Err(failure) => {
                 Err(ApiFailure { message: format!("failed to read the namespace kube-system: {failure}"), ..failure })

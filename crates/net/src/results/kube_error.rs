@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use kube::core::Status;
 
+use crate::cluster::error::{Class, classify_status};
+
 /// Maximum duration of a request.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -88,6 +90,7 @@ fn classify(error: &kube::Error, context: &str, namespace: &str) -> CallFailure 
     let message = &status.message;
     let transient = |step: &str| CallFailure::Rejected(StoreError::Transient(format!("{context}: {message}; {step}")));
     let terminal = |step: &str| CallFailure::Rejected(StoreError::Permanent(format!("{context}: {message}; {step}")));
+    let class = classify_status(status).class;
     match status.code {
         409 if status.reason == "AlreadyExists" => CallFailure::AlreadyExists,
         409 => transient("the object was modified; trying again"),
@@ -95,8 +98,9 @@ fn classify(error: &kube::Error, context: &str, namespace: &str) -> CallFailure 
             terminal(&format!("create the namespace {namespace} again, or delete the run"))
         }
         404 => CallFailure::NotFound,
-        403 if is_namespace_terminating(status) => terminal("the namespace is being deleted"),
-        403 if message.contains("exceeded quota") => CallFailure::Rejected(StoreError::QuotaExceeded(format!(
+        403 if class == Class::NamespaceTerminating => terminal("the namespace is being deleted"),
+        403 if class == Class::Transient => transient("check the gateway in front of the API server"),
+        403 if class == Class::QuotaExceeded => CallFailure::Rejected(StoreError::QuotaExceeded(format!(
             "{context}: {message}; raise the quota of ConfigMaps in {namespace}, or keep fewer records \
              (spec.results.retention)"
         ))),
@@ -110,14 +114,6 @@ fn classify(error: &kube::Error, context: &str, namespace: &str) -> CallFailure 
         }
         _ => terminal("check the audit log of the API server"),
     }
-}
-
-fn is_namespace_terminating(status: &Status) -> bool {
-    status
-        .details
-        .as_ref()
-        .is_some_and(|details| details.causes.iter().any(|cause| cause.reason == "NamespaceTerminating"))
-        || status.message.contains("is being terminated")
 }
 
 fn is_namespace_missing(status: &Status) -> bool {
@@ -145,7 +141,13 @@ mod tests {
             );
         }
         for (code, reason, message, transient, step) in [
-            (403, "Forbidden", "configmaps is forbidden", false, "grant this permission with a Role in namespace soak"),
+            (
+                403,
+                "Forbidden",
+                "User \"soak\" cannot create resource",
+                false,
+                "grant this permission with a Role in namespace soak",
+            ),
             (
                 403,
                 "Forbidden",
@@ -154,6 +156,8 @@ mod tests {
                 "is being deleted",
             ),
             (403, "Forbidden", "exceeded quota: records", true, "raise the quota"),
+            (403, "Forbidden", "is forbidden: status unknown for quota: records", true, "raise the quota"),
+            (403, "", "<h1>403 Forbidden</h1>", true, "check the gateway"),
             (422, "Invalid", "too long", false, "admission policies"),
             (409, "Conflict", "changed", true, "trying again"),
             (429, "TooManyRequests", "busy", true, "trying again"),

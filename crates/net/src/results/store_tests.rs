@@ -76,7 +76,9 @@ impl Server {
 }
 
 fn status(code: u16, reason: &str) -> Value {
-    json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": code, "reason": reason, "message": format!("the server says {code}"), "metadata": {}})
+    let message =
+        if code == 403 { "User \"soak\" cannot create resource".into() } else { format!("the server says {code}") };
+    json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": code, "reason": reason, "message": message, "metadata": {}})
 }
 
 fn server(behaviors: &[Behavior]) -> (Client, Arc<Mutex<Server>>) {
