@@ -178,6 +178,10 @@ impl RunCache {
         let pending = run.status.iter().flat_map(|status| &status.notifications.pending);
         inner.settled_notifications.retain(|id| pending.clone().any(|notification| notification.id == *id));
         inner.latest = Some(run);
+        if self.failures.has_errors() {
+            // The tasks have probably failed for the same reason as the previous write.
+            inner.failed_tasks.clear();
+        }
         self.failures.clear();
     }
 
@@ -387,6 +391,10 @@ impl RunCache {
         let longest = match result {
             TaskResult::Pending(TaskOutput::Step(_)) => STEP_CHECK_INTERVAL,
             TaskResult::Pending(_) => MAX_CHECK_INTERVAL,
+            // The run waits for these tasks, so a long delay would extend an outage.
+            _ if matches!(task, Task::Start(_) | Task::Resume(_) | Task::ConfirmAbsent(_) | Task::Stop(_)) => {
+                MAX_CHECK_INTERVAL
+            }
             _ => BACKOFF.longest,
         };
         let (output, retry) = match result {

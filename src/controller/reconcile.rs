@@ -50,6 +50,8 @@ const TASK_GRACE_PERIOD: Duration = Duration::from_secs(30);
 const MAX_ERROR: usize = 1_024;
 /// Time without a successful status write that counts as an outage. A server whose storage is full still responds to other requests.
 const MAX_WRITE_DELAY: Duration = Duration::from_secs(5);
+/// Maximum delay after a failed request. No event reports that the API server accepts writes again.
+const MAX_REQUEST_BACKOFF: Duration = Duration::from_secs(4);
 /// Delays after conflicts.
 const CONFLICT_BACKOFF: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(3) };
 
@@ -150,6 +152,11 @@ impl ReconcileFailures {
     pub(super) fn clear(&self) {
         let interrupted_at = self.interrupted_at();
         *self.0.lock() = Counts { interrupted_at, ..Counts::default() };
+    }
+
+    /// Returns whether a reconcile has failed since the last success.
+    pub(super) fn has_errors(&self) -> bool {
+        self.0.lock().errors > 0
     }
 
     /// Records an attempt to write the status. Call [`clear`](Self::clear) after its success.
@@ -293,7 +300,7 @@ impl<R: Reconciler> Driver<R> {
         let cache = self.reconciler.caches().get(uid.as_deref().unwrap_or_default());
         R::record_error(&cache);
         self.reconciler.controller().metrics.record_reconcile_error(error.class());
-        let pause = (*cache).as_ref().record_error(metadata, R::BACKOFF);
+        let pause = (*cache).as_ref().record_error(metadata, error.backoff(R::BACKOFF));
         let kind = R::Object::kind(&());
         warn!(namespace, %kind, name, %error, pause_seconds = pause.as_secs_f64(), "reconcile failed");
         Action::Requeue(pause)
@@ -360,6 +367,14 @@ impl ReconcileError {
         let text = panic.downcast_ref::<String>().cloned();
         let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
         Self::Panic(text.unwrap_or_else(|| "without a message".into()))
+    }
+
+    /// Returns the delays after this error. A long delay would extend an outage, while timeouts expire and faults remain active.
+    const fn backoff(&self, default: Backoff) -> Backoff {
+        match self {
+            Self::Api(_) => Backoff { longest: MAX_REQUEST_BACKOFF, ..default },
+            _ => default,
+        }
     }
 
     /// Returns the class for the metrics.
@@ -562,5 +577,13 @@ mod tests {
             failures.clear();
             assert_eq!(failures.interrupted_at().is_some(), is_outage);
         }
+    }
+
+    #[test]
+    fn failed_request_is_repeated_within_seconds() {
+        let status = kube::core::Status::failure("etcdserver: mvcc: database space exceeded", "");
+        let delay = |error: ReconcileError| error.backoff(RunController::BACKOFF).after(20);
+        assert!(delay(api_error(kube::Error::Api(Box::new(status)))) <= Duration::from_secs(5));
+        assert!(delay(ReconcileError::Timeout) >= Duration::from_mins(1));
     }
 }
