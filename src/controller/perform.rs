@@ -255,11 +255,14 @@ async fn run_step_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, ke
                 return TaskResult::Reported(TaskOutput::Step(Box::new((key, StepObservation::NotStarted, None))));
             }
             // The status has the identity of the cluster on which the operator will delete the object.
-            if context.step.action.created_object().is_some() && context.cluster.confirm_identity().await.is_err() {
-                return TaskResult::Failed(TaskOutput::Step(Box::new((key, StepObservation::Absent, None))));
+            if context.step.action.created_object().is_some()
+                && let Err(ApiFailure { message, .. }) = context.cluster.confirm_identity().await
+            {
+                let observation = redactor.redact_observation(StepObservation::RequestFailed { message });
+                return TaskResult::Failed(TaskOutput::Step(Box::new((key, observation, None))));
             }
             let started = steps::begin(&context).await;
-            if matches!(started.observation, StepObservation::Absent | StepObservation::ResultUnknown) {
+            if matches!(started.observation, StepObservation::RequestFailed { .. } | StepObservation::ResultUnknown) {
                 // The server did not respond, so the operator checks the connection.
                 context.cluster.check_connection();
             }
@@ -274,6 +277,7 @@ async fn run_step_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, ke
             observation,
             StepObservation::Finished(_)
                 | StepObservation::Absent
+                | StepObservation::RequestFailed { .. }
                 | StepObservation::NotStarted
                 | StepObservation::ResultUnknown
         );

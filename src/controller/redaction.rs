@@ -261,6 +261,7 @@ impl Redactor {
             | StepObservation::Absent
             | StepObservation::NotStarted
             | StepObservation::ResultUnknown => seen,
+            StepObservation::RequestFailed { message } => StepObservation::RequestFailed { message: clean(message) },
             StepObservation::Rejected { reason, message } => {
                 StepObservation::Rejected { reason, message: clean(message) }
             }

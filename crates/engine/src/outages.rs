@@ -113,7 +113,13 @@ impl UnfinishedStep<'_> {
         let is_starting = match (&self.plan.action, self.observation) {
             // The response time of an HTTP server is a property of the system under test.
             (action, _) if action.is_internal() || matches!(action, Action::Http(_)) => false,
-            (_, StepObservation::Absent | StepObservation::NotStarted | StepObservation::ResultUnknown) => true,
+            (
+                _,
+                StepObservation::Absent
+                | StepObservation::RequestFailed { .. }
+                | StepObservation::NotStarted
+                | StepObservation::ResultUnknown,
+            ) => true,
             // The injection exists, but its requests fail.
             (Action::Inject(_), StepObservation::Pending { .. }) => return status.started_at,
             _ if step::is_outdated(status, context) => true,
@@ -127,7 +133,9 @@ impl UnfinishedStep<'_> {
         let is_active = self.status.state == StepState::Active && !self.plan.action.is_internal();
         let has_failed_request = match self.observation {
             StepObservation::Finished(result) => result.had_outage,
-            StepObservation::Absent | StepObservation::ResultUnknown => is_active,
+            StepObservation::Absent | StepObservation::RequestFailed { .. } | StepObservation::ResultUnknown => {
+                is_active
+            }
             _ => false,
         };
         // An injection reports its outages itself, because its fault can make the cluster unreachable.

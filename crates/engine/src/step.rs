@@ -13,6 +13,7 @@ use soak_api::{
 };
 use soak_plan::{
     Effect, StepKey, StepObservation, StepResult,
+    classify::is_outage,
     expr::Scope,
     names::attempt_name,
     observations::CATCH_UP_TIME,
@@ -96,8 +97,8 @@ pub(super) fn start(
     reset_for_next_attempt(step, context.now);
     let key = StepKey { attempt: step.attempt, ..key.clone() };
     step.state = StepState::Active;
-    // A step whose object was rejected shows the cause until the API server accepts the object.
-    if step.blocked_at.is_none() {
+    // A step whose request has failed shows the cause until the API server accepts the object.
+    if step.blocked_at.is_none() && !(step.lost_attempts > 0 && has_failed_request(step)) {
         step.reason.clear();
         step.message.clear();
     }
@@ -161,12 +162,28 @@ fn wait_for_cluster(
 /// Returns why the operator can't reach the cluster on which a step runs or waits. The last status of the step can then be outdated.
 pub(super) fn describe_unreachable_cluster(step: &StepStatus, context: &Context<'_>) -> Option<String> {
     if step.state == StepState::Waiting {
-        return (step.reason == reason::CLUSTER_UNREACHABLE).then(|| step.message.clone());
+        return is_outage(&step.reason).then(|| step.message.clone());
     }
-    describe_lost_cluster(step, context).or_else(|| {
-        is_outdated(step, context)
-            .then(|| format!("the operator could not read the object{}", describe_last_status(step)))
-    })
+    describe_lost_cluster(step, context).or_else(|| has_failed_request(step).then(|| step.message.clone())).or_else(
+        || {
+            is_outdated(step, context)
+                .then(|| format!("the operator could not read the object{}", describe_last_status(step)))
+        },
+    )
+}
+
+/// Returns whether the last request to start a step has failed. The message of the step then has the error.
+fn has_failed_request(step: &StepStatus) -> bool {
+    step.reason == reason::SERVER_UNAVAILABLE
+}
+
+/// Returns whether the cluster of a step was replaced before the step could start. A new attempt uses the new cluster.
+fn needs_new_cluster(step: &StepStatus, context: &Context<'_>) -> bool {
+    let observations = context.observations;
+    let is_replaced = |name| {
+        observations.unreachable_cluster(name).is_none() && !observations.refers_to_cluster(name, &step.cluster_id)
+    };
+    step.state == StepState::Active && step.running_at.is_none() && step.cluster.as_deref().is_some_and(is_replaced)
 }
 
 /// Returns why the cluster on which a step has started is no longer available.
@@ -242,6 +259,13 @@ pub(super) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
         }
         StepObservation::Rejected { reason, message } if step.state == StepState::Active => {
             return wait_for_acceptance(plan, step, reason, message, context);
+        }
+        _ if plan.action.start_behavior() == StartBehavior::ReadOnly && needs_new_cluster(step, context) => {
+            return handle_absent(input, step, context);
+        }
+        StepObservation::RequestFailed { message } => {
+            set_message(step, reason::SERVER_UNAVAILABLE, message);
+            return handle_absent(input, step, context);
         }
         StepObservation::Absent
         | StepObservation::NotStarted
@@ -498,7 +522,7 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
     if is_stopping {
         return finish_stopping(input, step, context);
     }
-    if input.plan.action.start_behavior() != StartBehavior::StartsWorkload {
+    if input.plan.action.start_behavior() != StartBehavior::StartsWorkload && !needs_new_cluster(step, context) {
         let unreachable = step.cluster.as_deref().and_then(|cluster| context.observations.unreachable_cluster(cluster));
         let is_unreachable = unreachable.is_some();
         if let Some(unreachable) = unreachable {
@@ -525,14 +549,13 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
     }
     record_lost_attempt(step, context.now);
     if step.lost_attempts > MAX_LOST_ATTEMPTS {
-        return fail(
-            step,
-            reason::INFRASTRUCTURE_ERROR,
-            &format!(
-                "more than {MAX_LOST_ATTEMPTS} consecutive attempts were lost; check the operator's log for errors of the API server"
-            ),
-            context.now,
-        );
+        let cause = if has_failed_request(step) {
+            &step.message
+        } else {
+            "check the operator's log for errors of the API server"
+        };
+        let message = format!("more than {MAX_LOST_ATTEMPTS} consecutive attempts were lost; {cause}");
+        return fail(step, reason::INFRASTRUCTURE_ERROR, &message, context.now);
     }
     step.state = StepState::Waiting;
     step.retry_at =
@@ -782,7 +805,12 @@ pub(super) fn record_failed_attempt(step: &mut StepStatus, now: DateTime<Utc>) {
 }
 
 fn record_lost_attempt(step: &mut StepStatus, now: DateTime<Utc>) {
-    record_attempt(step, reason::ATTEMPT_LOST, "the attempt was recorded, but never started", true, now);
+    let message = if has_failed_request(step) {
+        step.message.clone()
+    } else {
+        "the attempt was recorded, but never started".into()
+    };
+    record_attempt(step, reason::ATTEMPT_LOST, &message, true, now);
     step.lost_attempts += 1;
 }
 

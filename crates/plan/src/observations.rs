@@ -78,6 +78,10 @@ pub enum StepObservation {
     Searching,
     /// The attempt doesn't exist, and no request for it is in progress.
     Absent,
+    /// A request to start the attempt has failed because of an outage. The step can safely start again.
+    RequestFailed {
+        message: String,
+    },
     /// The attempt must start again, although no request has failed. Either its stored intent was too old, so that this process sent no
     /// request, or an `apply` step can continue after a deletion or a restart.
     NotStarted,

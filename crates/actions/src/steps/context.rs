@@ -183,6 +183,8 @@ pub struct StepHandle {
     pub(super) replicas: Option<i64>,
     /// Time until which a request without a response can still take effect.
     pub(super) pending_until: Option<Instant>,
+    /// Error of the request to create the object.
+    pub(super) create_error: Option<String>,
     pub(super) existed: AtomicBool,
 }
 
@@ -260,13 +262,16 @@ pub(super) fn rejected(failure: &ApiFailure) -> StartedStep {
 /// Lets the engine start the attempt again if the API server did not respond, because this is not a failure of the step. Waits before it
 /// returns. Other errors fail the attempt.
 pub(super) async fn retry_or_fail(failure: &ApiFailure) -> StartedStep {
-    observe_or_fail(failure, StepObservation::Absent).await
+    observe_or_fail(failure, StepObservation::RequestFailed { message: failure.message.clone() }).await
 }
 
 /// Returns what a failed request means if the request itself was the effect of the step. A lost response leaves the result unknown.
 pub(super) async fn unknown_or_fail(failure: &ApiFailure) -> StartedStep {
-    observe_or_fail(failure, if failure.ambiguous { StepObservation::ResultUnknown } else { StepObservation::Absent })
-        .await
+    if failure.ambiguous {
+        observe_or_fail(failure, StepObservation::ResultUnknown).await
+    } else {
+        retry_or_fail(failure).await
+    }
 }
 
 async fn observe_or_fail(failure: &ApiFailure, observation: StepObservation) -> StartedStep {
@@ -284,7 +289,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn lost_response_to_change_leaves_result_unknown() {
-        for (ambiguous, expected) in [(true, StepObservation::ResultUnknown), (false, StepObservation::Absent)] {
+        let failed = StepObservation::RequestFailed { message: "connection closed".into() };
+        for (ambiguous, expected) in [(true, StepObservation::ResultUnknown), (false, failed)] {
             let failure = ApiFailure { class: Class::Transient, message: "connection closed".into(), ambiguous };
             assert_eq!(unknown_or_fail(&failure).await.observation, expected);
         }

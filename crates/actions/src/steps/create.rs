@@ -83,17 +83,17 @@ pub(super) async fn create_once(
             // The object exists. The watch or `confirm_absent` will show who created it.
             Err(_) => Err(StartedStep::with_handle(StepObservation::Unknown, handle)),
         },
-        _ if failure.ambiguous => {
+        // If the object doesn't appear, the attempt is lost, but has not failed.
+        class if class == Class::Transient || failure.ambiguous => {
             tracing::warn!(
                 object = target.display_name(),
                 error = %failure,
-                "no response to a create request; checking whether the object exists"
+                "create request failed; checking whether the object exists"
             );
-            let handle = StepHandle { pending_until: Some(started + WRITE_TIMEOUT), ..handle };
+            let pending_until = failure.ambiguous.then(|| started + WRITE_TIMEOUT);
+            let handle = StepHandle { pending_until, create_error: Some(failure.message), ..handle };
             Err(StartedStep::with_handle(StepObservation::Unknown, handle))
         }
-        // The API server did not receive the request, so the attempt is lost, but has not failed.
-        Class::Transient => Err(StartedStep::with_handle(StepObservation::Unknown, handle)),
         _ => Err(rejected(&failure)),
     }
 }

@@ -114,7 +114,7 @@ soak_api::step_kinds!([list_permissions]());
 ///
 /// Returns either the result or the current state with a [`StepHandle`]. Keep the handle until the attempt has finished. If it is unknown
 /// whether a create request succeeded, the state is [`StepObservation::Unknown`]: the request is never repeated, and later observations
-/// decide. [`StepObservation::Absent`] means that the API server did not respond and that the attempt can start again.
+/// decide. [`StepObservation::RequestFailed`] means that the step can start again.
 /// [`StepObservation::Rejected`] means that the API server may accept the request later.
 pub async fn begin(ctx: &StepContext<'_>) -> StartedStep {
     each_kind!(&ctx.step.action, step => step.begin(ctx).await)
@@ -138,7 +138,11 @@ pub fn observe(ctx: &StepContext<'_>, handle: &StepHandle, now: DateTime<Utc>) -
 ///
 /// Don't call it while [`begin`] runs for the same attempt.
 pub async fn confirm_absent(ctx: &StepContext<'_>, handle: Option<&StepHandle>) -> StepObservation {
-    each_kind!(&ctx.step.action, step => step.confirm_absent(ctx, handle).await)
+    let observation = each_kind!(&ctx.step.action, step => step.confirm_absent(ctx, handle).await);
+    match handle.filter(|handle| !handle.existed()).and_then(|handle| handle.create_error.clone()) {
+        Some(message) if observation == StepObservation::Absent => StepObservation::RequestFailed { message },
+        _ => observation,
+    }
 }
 
 /// Requests an attempt to stop. Its log and its outputs remain available. Repeat the call until the attempt has finished: later calls

@@ -129,8 +129,9 @@ impl StepKind for PodStep {
             Ok(target) => target,
             Err(ObjectError::Invalid(result)) => return StartedStep::finished(result),
             // No request was sent, so the attempt is lost and the engine starts another one.
-            Err(ObjectError::Request(_)) => {
-                return StartedStep::with_handle(StepObservation::Unknown, StepHandle::default());
+            Err(ObjectError::Request(failure)) => {
+                let handle = StepHandle { create_error: Some(failure.message), ..StepHandle::default() };
+                return StartedStep::with_handle(StepObservation::Unknown, handle);
             }
         };
         let is_ours = |object: &DynamicObject| create::is_owned(ctx, object);

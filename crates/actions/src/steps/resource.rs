@@ -259,6 +259,23 @@ mod tests {
         };
         let step = json!({"resource": {"manifest": manifest, "successCondition": "true"}});
         let started = with_step(step, serve, async |ctx| crate::steps::begin(ctx).await).await;
-        assert_eq!(started.observation, StepObservation::Absent);
+        assert!(matches!(started.observation, StepObservation::RequestFailed { .. }), "{:?}", started.observation);
+    }
+
+    #[tokio::test]
+    async fn lost_attempt_reports_error_of_create_request() {
+        let serve = |method: &str, path: &str| match (method, path) {
+            (_, "/api/v1") => Some(json!({"groupVersion": "v1", "resources": [
+                {"name": "configmaps", "singularName": "", "kind": "ConfigMap", "namespaced": true, "verbs": ["list", "watch"]}]})),
+            ("POST", _) => Some(json!({"kind": "Status", "status": "Failure", "code": 401, "message": "expired"})),
+            _ => Some(json!({"kind": "Status", "status": "Failure", "code": 404, "reason": "NotFound"})),
+        };
+        let step =
+            json!({"resource": {"manifest": {"apiVersion": "v1", "kind": "ConfigMap"}, "successCondition": "true"}});
+        let observation = with_step(step, serve, async |ctx| {
+            let started = crate::steps::begin(ctx).await;
+            crate::steps::confirm_absent(ctx, started.handle.as_ref()).await
+        });
+        assert_eq!(observation.await, StepObservation::RequestFailed { message: "expired".into() });
     }
 }

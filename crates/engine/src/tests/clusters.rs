@@ -429,14 +429,7 @@ fn message_names_unreachable_cluster_of_running_step() {
 
 #[test]
 fn rejected_credentials_fail_started_step() {
-    let mut world = World::new(json!({
-        "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
-        "phases": [{"name": "work", "steps": [patch("change", "far")]}],
-    }));
-    world.clusters.insert("far".into(), reachable());
-    while world.status().current_section.is_none() {
-        world.reconcile_until_crash(1);
-    }
+    let mut world = starting_step(&patch("change", "far"));
     // The API server rejects the request of the step, and then the check of the cluster.
     world.step_observations.insert(world.live_step(), StepObservation::Absent);
     let message = "the API server rejects the credentials";
@@ -659,4 +652,52 @@ fn failing_watch_of_running_step_counts_as_outage() {
     world.outdated_steps.push(step);
     world.advance_seconds(6);
     assert!(world.status().current_section.unwrap().phases[0].had_outage);
+}
+
+/// Returns a run that has recorded the first attempt of a step on another cluster.
+fn starting_step(step: &Value) -> World {
+    let mut world = World::new(json!({
+        "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
+        "phases": [{"name": "work", "steps": [step]}],
+    }));
+    world.clusters.insert("far".into(), ClusterObservation { cluster_id: "old".into(), ..reachable() });
+    while world.status().current_section.is_none() {
+        world.reconcile_until_crash(1);
+    }
+    world
+}
+
+#[test]
+fn failed_requests_to_reachable_cluster_are_infrastructure_failure() {
+    let pod = json!({"name": "s", "pod": {"image": "x", "cluster": "far"}});
+    for (step, expected) in [(patch("s", "far"), reason::CLUSTER_UNREACHABLE), (pod, reason::INFRASTRUCTURE_ERROR)] {
+        let mut world = starting_step(&step);
+        for _ in 0..40 {
+            for (key, _) in world::live_attempts(&world.status()) {
+                world.step_observations.insert(key, StepObservation::RequestFailed { message: "no writes".into() });
+            }
+            world.run.status = Some(world.next_decision().status);
+            assert!(world.step("s").message.ends_with("no writes"), "{:?}", world.step("s"));
+            world.now += TimeDelta::minutes(1);
+        }
+        assert_eq!((world.step("s").state, &*world.step("s").reason), (StepState::Failed, expected));
+    }
+}
+
+#[test]
+fn step_that_could_not_start_uses_replacement_of_its_cluster() {
+    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "x"});
+    let wait = json!({"name": "s", "wait": {"cluster": "far", "objectRef": object, "successCondition": "true"}});
+    for (step, observation, expected) in [
+        (patch("s", "far"), StepObservation::RequestFailed { message: "connection refused".into() }, "new"),
+        (wait, StepObservation::Unknown, "new"),
+        // The request is still in progress.
+        (patch("s", "far"), StepObservation::Unknown, "old"),
+    ] {
+        let mut world = starting_step(&step);
+        world.step_observations.insert(world.live_step(), observation);
+        world.clusters.insert("far".into(), ClusterObservation { cluster_id: "new".into(), ..reachable() });
+        world.run.status = Some(world.next_decision().status);
+        assert_eq!(world.step("s").cluster_id, expected, "{step}");
+    }
 }
