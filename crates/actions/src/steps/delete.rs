@@ -103,7 +103,16 @@ impl StepKind for DeleteStep {
             Ok(()) if self.wait => watch_deletion(lease, &object),
             Ok(()) => StartedStep::finished(StepResult::succeeded()),
             // The object may be deleted already. `begin` would report it as missing, so `resume` checks the result.
-            Err(failure) if failure.ambiguous => StartedStep::without_handle(StepObservation::Unknown),
+            Err(ApiFailure { ambiguous: true, message, .. }) => {
+                drop(object);
+                let mut resumed = self.resume(ctx).await;
+                match &mut resumed.observation {
+                    StepObservation::Absent => resumed.observation = StepObservation::RequestFailed { message },
+                    StepObservation::Finished(result) => result.had_outage = true,
+                    _ => {}
+                }
+                resumed
+            }
             Err(failure) => retry_or_fail(&failure).await,
         }
     }
@@ -178,7 +187,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::steps::test_context::with_step;
+    use crate::steps::test_context::{config_map_discovery, with_step};
 
     /// Resumes a `delete` step for a ConfigMap after a restart. `object` is the state on the server.
     async fn resume_delete_step(object: Option<Value>, has_started: bool) -> StepObservation {
@@ -213,5 +222,18 @@ mod tests {
         let resumed =
             resume_delete_step(Some(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})), false);
         assert_eq!(resumed.await, StepObservation::Finished(StepResult::succeeded()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn server_error_is_reported_if_object_remains() {
+        let serve = |method: &str, path: &str| match (method, path) {
+            (_, "/api/v1") => Some(config_map_discovery()),
+            ("DELETE", _) => Some(json!({"kind": "Status", "status": "Failure", "message": "no leader", "code": 500})),
+            _ => Some(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "uid": "a"}})),
+        };
+        let step =
+            json!({"delete": {"wait": false, "objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}}});
+        let started = with_step(step, serve, async |ctx| crate::steps::begin(ctx).await).await;
+        assert_eq!(started.observation, StepObservation::RequestFailed { message: "no leader".into() });
     }
 }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{
     StepKind,
-    context::{StartedStep, StepContext, unknown_or_fail},
+    context::{StartedStep, StepContext, retry_or_fail, unknown_or_fail},
     dry_run::{self, DryRunError},
     manifest::coerce_manifest,
     object::{ObjectClient, ObjectError, WriteMode, is_path_segment, render_reference},
@@ -13,7 +13,7 @@ use super::{
 };
 use soak_api::{
     names::reason,
-    step::{PatchStep, PatchType, ResourceRef},
+    step::{PatchStep, PatchType, ResourceRef, StartBehavior},
 };
 use soak_net::cluster::{access::Permission, error::Class};
 use soak_plan::observations::StepResult;
@@ -59,7 +59,10 @@ impl StepKind for PatchStep {
                 "object",
                 serde_json::to_value(&object).unwrap_or_default(),
             )),
-            Err(failure) => unknown_or_fail(&failure).await,
+            Err(failure) if ctx.step.action.start_behavior() == StartBehavior::AtMostOnce => {
+                unknown_or_fail(&failure).await
+            }
+            Err(failure) => retry_or_fail(&failure).await,
         }
     }
 
@@ -96,17 +99,23 @@ mod tests {
     use soak_plan::observations::StepObservation;
 
     #[tokio::test(start_paused = true)]
-    async fn json_patch_with_lost_response_has_unknown_result() {
-        let step = json!({"patch": {
-            "objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"},
-            "type": "JSON", "patch": [{"op": "add", "path": "/metadata/finalizers/-", "value": "x/y"}],
-        }});
+    async fn lost_response_leaves_result_unknown_only_for_json_patch() {
         let serve = |method: &str, path: &str| match (method, path) {
             (_, "/api/v1") => Some(config_map_discovery()),
-            ("PATCH", _) => Some(json!({"kind": "Status", "status": "Failure", "reason": "Timeout", "code": 504})),
+            ("PATCH", _) => Some(json!({"kind": "Status", "status": "Failure", "message": "timeout", "code": 504})),
             _ => None,
         };
-        let observation = with_step(step, serve, async |ctx| begin(ctx).await.observation).await;
-        assert_eq!(observation, StepObservation::ResultUnknown);
+        let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "a"});
+        for (type_, patch, expected) in [
+            (
+                "JSON",
+                json!([{"op": "add", "path": "/metadata/finalizers/-", "value": "x/y"}]),
+                StepObservation::ResultUnknown,
+            ),
+            ("Merge", json!({}), StepObservation::RequestFailed { message: "timeout".into() }),
+        ] {
+            let step = json!({"patch": {"objectRef": object, "type": type_, "patch": patch}});
+            assert_eq!(with_step(step, serve, async |ctx| begin(ctx).await.observation).await, expected);
+        }
     }
 }
