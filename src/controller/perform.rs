@@ -347,11 +347,11 @@ async fn delete_object(cluster: &Cluster, cache: &RunCache, run: &SoakRun, objec
             TaskResult::Reported(TaskOutput::ObjectDeleted(object_key(object)))
         }
         DeleteResult::Deleting { message } => {
-            debug!(object = object_key(object), message, "object is being deleted");
+            debug!(object = object_key(object), cause = message, "object is being deleted");
             TaskResult::Pending(TaskOutput::ObjectNotDeleted(object_key(object), message))
         }
         DeleteResult::Denied { message } | DeleteResult::Refused { message } | DeleteResult::Failed { message } => {
-            warn!(object = object_key(object), message, "failed to delete an object; retrying");
+            warn!(object = object_key(object), error = message, "failed to delete an object; retrying");
             TaskResult::Pending(TaskOutput::ObjectNotDeleted(object_key(object), message))
         }
     }

@@ -35,7 +35,7 @@ impl InjectionReconciler<'_> {
     pub(super) async fn handle_missing_cluster(&self, namespace: &str, message: &str) -> EntryObservation {
         let own = self.ctx.controller.clusters.operator_cluster();
         if self.injection.metadata.deletion_timestamp.is_some() && own.is_namespace_terminating(namespace).await {
-            warn!(message, "fault not reverted, because the credentials were deleted with the namespace");
+            warn!(error = message, "fault not reverted, because the credentials were deleted with the namespace");
             let message = format!("not reverted, because the credentials were deleted with the namespace: {message}");
             return EntryObservation::Irreversible { message };
         }

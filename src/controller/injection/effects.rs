@@ -372,7 +372,7 @@ impl InjectionReconciler<'_> {
             }
             let Some(observation) = observation else { continue };
             if let EntryObservation::Retrying { message } = observation.state() {
-                info!(entry = index, message, "injecting or reverting the fault is still pending");
+                info!(entry = index, cause = message, "injecting or reverting the fault is still pending");
             }
             has_changed |= observations.entries.get(&index) != Some(&observation);
             observations.entries.insert(index, observation);
