@@ -280,6 +280,11 @@ impl InjectionCache {
         })
     }
 
+    /// Returns whether this process has connected to the cluster of the injection.
+    pub(super) fn has_connected(&self) -> bool {
+        self.remote.lock().as_ref().is_some_and(|remote| remote.last_cluster.is_some())
+    }
+
     /// Returns the observation for a failed revert. If the credentials no longer lead to the cluster of the journal,
     /// the revert is given up after some time, because that cluster may no longer exist.
     pub(super) fn classify_failure(

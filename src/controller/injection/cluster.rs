@@ -31,10 +31,14 @@ impl InjectionReconciler<'_> {
     }
 
     /// Returns the observation for journal entries whose cluster is not available. They are retried, unless the
-    /// credentials were deleted with the namespace.
+    /// credentials were deleted with the namespace before this process could read them.
     pub(super) async fn handle_missing_cluster(&self, namespace: &str, message: &str) -> EntryObservation {
         let own = self.ctx.controller.clusters.operator_cluster();
         if self.injection.metadata.deletion_timestamp.is_some() && own.is_namespace_terminating(namespace).await {
+            if self.cache.has_connected() {
+                // The connection outlives the Secret. The engine limits the retries, so that the namespace can be deleted.
+                return EntryObservation::ClusterChanged { message: message.to_owned() };
+            }
             warn!(error = message, "fault not reverted, because the credentials were deleted with the namespace");
             let message = format!("not reverted, because the credentials were deleted with the namespace: {message}");
             return EntryObservation::Irreversible { message };

@@ -24,12 +24,13 @@ async fn create_target(namespace: &Namespace) {
 }
 
 /// Creates the target and an injection, and waits until the fault is injected.
-async fn inject(namespace: &Namespace) {
-    create_target(namespace).await;
+async fn inject(namespace: &Namespace, target: &Namespace) {
+    create_target(target).await;
     namespace
         .apply(json!({"apiVersion": "soak.dev/v1alpha1", "kind": "FailureInjection", "metadata": {"name": "there"}, "spec": {
             "serviceAccountName": "soak", "kubeconfigSecretRef": {"name": "hub-b"}, "duration": "1h",
-            "target": {"apiVersion": "v1", "kind": "ConfigMap", "name": "settings"}, "patch": {"patch": {"data": {"mode": "bad"}}}}}))
+            "target": {"apiVersion": "v1", "kind": "ConfigMap", "namespace": target.name, "name": "settings"},
+            "patch": {"patch": {"data": {"mode": "bad"}}}}}))
         .await;
     let injections = injections(namespace);
     wait_for("the fault", || async {
@@ -37,7 +38,7 @@ async fn inject(namespace: &Namespace) {
         (phase == InjectionPhase::Injected).then_some(())
     })
     .await;
-    assert_eq!(mode(namespace).await, "bad");
+    assert_eq!(mode(target).await, "bad");
 }
 
 /// Starts an operator that belongs to another namespace, because its own namespace is protected.
@@ -61,7 +62,7 @@ async fn fault_on_unreachable_cluster_is_reverted_after_reconnect() {
     let mut proxy = TcpProxy::start(other.address()).await;
     apply_secret(&namespace, &other.kubeconfig_through(&proxy)).await;
     let operator = start_operator(&namespace);
-    inject(&namespace).await;
+    inject(&namespace, &namespace).await;
     proxy.stop().await;
     let abort = Patch::Merge(json!({"spec": {"abort": true}}));
     injections(&namespace).patch("there", &PatchParams::default(), &abort).await.unwrap();
@@ -91,7 +92,7 @@ async fn fault_is_reverted_after_secret_was_deleted() {
     let other = RemoteAccount::create(&namespace).await;
     apply_secret(&namespace, &other.kubeconfig()).await;
     let _operator = start_operator(&namespace);
-    inject(&namespace).await;
+    inject(&namespace, &namespace).await;
     secrets(&namespace).delete("hub-b", &DeleteParams::default()).await.unwrap();
     injections(&namespace).delete("there", &DeleteParams::default()).await.unwrap();
     wait_for("the deletion of the injection", || async {
@@ -145,7 +146,7 @@ async fn fault_whose_credentials_were_deleted_with_namespace_is_left_behind() {
     let other = RemoteAccount::create(&namespace).await;
     apply_secret(&namespace, &other.kubeconfig()).await;
     let operator = start_operator(&namespace);
-    inject(&namespace).await;
+    inject(&namespace, &namespace).await;
     operator.kill();
     secrets(&namespace).delete("hub-b", &DeleteParams::default()).await.unwrap();
     injections(&namespace).delete("there", &DeleteParams::default()).await.unwrap();
@@ -182,4 +183,31 @@ async fn outage_that_delays_revert_is_not_recovery_time() {
     let status = wait_for("the recovery", || in_phase(InjectionPhase::Recovered)).await;
     assert_eq!((status.had_outage, status.time_to_recover_seconds), (true, None), "{}", status.message);
     namespace.delete().await;
+}
+
+#[tokio::test]
+async fn namespace_deleted_during_outage_leaves_no_fault_on_other_cluster() {
+    let (namespace, remote) = (Namespace::create("clusters").await, Namespace::create("clusters").await);
+    let other = RemoteAccount::create(&remote).await;
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get", "list", "watch"]}]);
+    namespace.allow("secrets", rules).await;
+    let mut proxy = TcpProxy::start(other.address()).await;
+    apply_secret(&namespace, &other.kubeconfig_through(&proxy)).await;
+    let operator = start_operator(&namespace);
+    inject(&namespace, &remote).await;
+    proxy.stop().await;
+    namespace.clone().delete().await;
+    wait_for("a failed revert", || async {
+        assert!(!operator.read_log().contains("LeftBehind"));
+        let status = injections(&namespace).get("there").await.ok()?.status?;
+        (status.phase == InjectionPhase::Reverting && !status.journal[0].message.is_empty()).then_some(())
+    })
+    .await;
+    proxy.restart().await;
+    wait_for("the deletion of the injection", || async {
+        injections(&namespace).get_opt("there").await.ok()?.is_none().then_some(())
+    })
+    .await;
+    assert_eq!(mode(&remote).await, "good");
+    remote.delete().await;
 }

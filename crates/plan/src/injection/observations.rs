@@ -94,7 +94,7 @@ pub enum EntryObservation {
     Irreversible {
         message: String,
     },
-    /// The credentials belong to another cluster than the one with the fault.
+    /// The revert has failed, and the credentials were deleted or belong to a different cluster.
     ClusterChanged {
         message: String,
     },
