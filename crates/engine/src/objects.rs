@@ -131,14 +131,19 @@ fn deletion_deadline(
     // The operator may not have sent the request before it went down.
     let since = context.resumed_at().map_or(since, |at| at.max(since));
     let latest = since + UNREACHABLE_TIMEOUT;
-    if context.observations.unreachable_cluster(&object.cluster).is_some()
+    // An injection exists until its fault is reverted, which can require any cluster of the run.
+    let is_required = |name: &str| object.is_injection() || name == object.cluster;
+    if context.observations.clusters.iter().any(|(name, cluster)| !cluster.reachable && is_required(name))
         || !context.observations.refers_to_cluster(&object.cluster, &object.cluster_id)
     {
         return latest;
     }
     // The timeout starts again after each outage of the cluster.
-    let reachable_since =
-        clusters.iter().find(|cluster| cluster.name == object.cluster).and_then(|cluster| cluster.last_transition_time);
+    let reachable_since = clusters
+        .iter()
+        .filter(|cluster| is_required(&cluster.name))
+        .filter_map(|cluster| cluster.last_transition_time)
+        .max();
     (reachable_since.map_or(since, |reachable_since| reachable_since.max(since)) + DELETION_TIMEOUT)
         .min(latest + DELETION_TIMEOUT)
 }

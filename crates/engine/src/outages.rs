@@ -12,6 +12,7 @@ use soak_api::{
 };
 use soak_plan::{
     StepKey, StepObservation,
+    classify::is_outage,
     plan::{PhasePlan, StepPlan},
 };
 
@@ -141,7 +142,9 @@ impl UnfinishedStep<'_> {
         // An injection reports its outages itself, because its fault can make the cluster unreachable.
         let needs_cluster =
             self.status.state.is_live() && self.is_awaited() && !self.plan.action.runs_on_operator_cluster();
-        has_failed_request || needs_cluster && self.has_cluster_outage(context)
+        let waits_for_cluster =
+            self.status.state == StepState::Waiting && is_outage(&self.status.reason) && self.is_awaited();
+        has_failed_request || waits_for_cluster || needs_cluster && self.has_cluster_outage(context)
     }
 
     /// Returns whether the step started soon after an outage of the operator's API server and is slow.

@@ -61,7 +61,7 @@ fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
 fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
     let status = FailureInjectionStatus::deserialize(&object["status"]).unwrap_or_default();
     if is_outage(&status.reason) && status.phase == InjectionPhase::Pending {
-        return StepObservation::Pending { message: describe("", &status), reason: String::new() };
+        return StepObservation::Pending { message: describe("", &status), reason: reason::SERVER_UNAVAILABLE.into() };
     }
     if !status.phase.is_final() {
         let running = StepObservation::Running { since: status.injected_at, message: describe("", &status) };

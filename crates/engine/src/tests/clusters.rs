@@ -701,3 +701,31 @@ fn step_that_could_not_start_uses_replacement_of_its_cluster() {
         assert_eq!(world.step("s").cluster_id, expected, "{step}");
     }
 }
+
+#[test]
+fn aborted_run_waits_for_revert_on_unreachable_cluster() {
+    let mut world = starting_step(&json!({"name": "s", "inject": {"cluster": "far", "template": {}}}));
+    world.blocks_deletions = true;
+    let connected = world.clusters.insert("far".into(), unreachable()).unwrap();
+    world.finish_step(world.live_step(), StepResult::failed(reason::STOP_TIMEOUT, ""));
+    world.edit(json!({"abort": true}));
+    assert!(!world.advance_seconds(600).phase.is_final());
+    world.clusters.insert("far".into(), connected);
+    assert!(!world.advance_seconds(5).phase.is_final());
+    world.blocks_deletions = false;
+    assert!(world.run_for(HOUR).unreverted_injections.is_empty());
+}
+
+#[test]
+fn short_wait_for_cluster_is_outage() {
+    let sleep = |name| json!({"name": name, "sleep": {"duration": "10s"}});
+    let mut world = World::new(json!({
+        "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
+        "phases": [{"name": "work", "steps": [sleep("before"), patch("s", "far"), sleep("after")]}],
+    }));
+    for (cluster, seconds) in [(reachable(), 5), (unreachable(), 7), (reachable(), 1)] {
+        world.clusters.insert("far".into(), cluster);
+        world.advance_seconds(seconds);
+    }
+    assert!(world.status().current_section.unwrap().phases[0].had_outage);
+}
