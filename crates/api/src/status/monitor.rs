@@ -99,10 +99,10 @@ pub struct MonitorStatus {
     #[serde(default)]
     pub fired: u32,
     /// Time for which the monitor has failed since the first cycle started, in milliseconds. The operator adds the duration of a failure
-    /// when the failure ends, but subtracts its own downtime immediately. The value can therefore be negative during a failure.
+    /// when the failure ends. The value doesn't include downtime of the operator.
     #[serde(default)]
     pub failed_milliseconds: i64,
-    /// End of the latest period that `failedMilliseconds` includes.
+    /// Time up to which the operator has counted failures in `failedMilliseconds`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_until: Option<DateTime<Utc>>,
     /// Samples since the start of the run, reduced to a limited number and encoded as a string.

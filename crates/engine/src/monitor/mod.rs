@@ -121,9 +121,7 @@ pub(super) fn resolve_obsolete_alerts(plan: &Plan, status: &mut SoakRunStatus, c
     let (roles, Some(alerts)) = (&status.roles, &mut status.alerts) else { return };
     // Earlier outages of a monitor's new cluster must not count as failures of the monitor.
     for monitor in plan.monitors.iter().filter(|it| it.cluster.as_ref().is_some_and(|name| roles.contains_key(name))) {
-        let failure = latest_failure(alerts, &monitor.name).filter(|alert| alert.resolved_at.is_none());
-        let since = failure.map_or(context.now, |alert| alert.since);
-        add_failed_time(alerts, &monitor.name, since..context.now);
+        add_ongoing_failure(alerts, &monitor.name, context.now);
     }
     alerts.items.retain_mut(|alert| {
         let monitor = plan.monitors.iter().find(|monitor| monitor.name == alert.monitor);
@@ -147,7 +145,7 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
         alerts.first_cycle_at.get_or_insert(cycle.started_at);
     }
     if status.termination.is_none() {
-        measure_downtime(&mut alerts, context);
+        measure_downtime(&plan.monitors, &mut alerts, context);
     }
     let observations = &context.observations.monitors;
     let observed = plan.monitors.iter().filter_map(|monitor| Some((monitor, observations.get(&monitor.name)?)));
@@ -171,20 +169,18 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
 
 /// Adds the time for which the operator was down or could not store alerts. To know that time, the operator writes the status at intervals
 /// of 5 % of the run.
-fn measure_downtime(alerts: &mut Alerts, context: &mut Context<'_>) {
+fn measure_downtime(monitors: &[MonitorPlan], alerts: &mut Alerts, context: &mut Context<'_>) {
     let Some(first_cycle_at) = alerts.first_cycle_at else { return };
     if alerts.renew_at.is_some_and(|at| !context.has_reached(at)) {
         return;
     }
-    if let Some((due_at, resumed_at)) = alerts.renew_at.zip(context.resumed_at()) {
-        let downtime = (resumed_at.min(context.now) - due_at).num_milliseconds().max(0);
-        alerts.downtime_milliseconds = alerts.downtime_milliseconds.saturating_add(downtime);
-        // The duration of an ongoing monitor failure includes the downtime, which must count only once.
-        let is_failing =
-            |it: &&Alert| it.alert == reason::MONITOR_FAILED && it.state == AlertState::Firing && it.since <= due_at;
-        for name in alerts.items.iter().filter(is_failing).map(|it| it.monitor.clone()).collect::<Vec<_>>() {
-            let total = &mut monitor_status(alerts, &name).failed_milliseconds;
-            *total = total.saturating_sub(downtime);
+    let resumed_at = context.resumed_at().map(|at| at.min(context.now));
+    if let Some((start, end)) = alerts.renew_at.zip(resumed_at).filter(|(start, end)| start < end) {
+        alerts.downtime_milliseconds = alerts.downtime_milliseconds.saturating_add((end - start).num_milliseconds());
+        for monitor in monitors {
+            add_ongoing_failure(alerts, &monitor.name, start);
+            // A failure of the monitor during the downtime must not count a second time.
+            add_failed_time(alerts, &monitor.name, end..end);
         }
     }
     let interval = ((context.now - first_cycle_at) / 20).clamp(MIN_RENEWAL_INTERVAL, MAX_RENEWAL_INTERVAL);
@@ -205,12 +201,9 @@ fn update_alerts(
         let cluster = resolve_cluster(monitor, roles).and_then(|name| context.observations.unreachable_cluster(&name));
         let outage_at = cluster.and_then(|cluster| cluster.outage.as_ref()).map_or(*since, |outage| outage.start);
         let since = outage_at.trunc_subsecs(3).clamp(*since - clusters::MAX_DETECTION_TIME, *since);
-        // An outage of the operator's API server already counts as downtime.
-        let since = context
-            .observations
-            .interrupted_at
-            .filter(|at| *at <= context.now)
-            .map_or(since, |at| since.max(at.trunc_subsecs(3)));
+        // The monitor needs time to recover from an outage of the operator's API server.
+        let since =
+            context.observations.interrupted_at.map_or(since, |at| since.max(at.min(context.now).trunc_subsecs(3)));
         active.push((
             monitor_failed,
             String::new(),
@@ -481,6 +474,12 @@ fn failed_milliseconds(alerts: &Alerts, monitor: &str, period: Range<DateTime<Ut
 
 fn latest_failure<'a>(alerts: &'a Alerts, monitor: &str) -> Option<&'a Alert> {
     alerts.items.iter().rfind(|alert| alert.monitor == monitor && alert.alert == reason::MONITOR_FAILED)
+}
+
+/// Counts the current failure of a monitor, if any, up to `until`.
+fn add_ongoing_failure(alerts: &mut Alerts, monitor: &str, until: DateTime<Utc>) {
+    let failure = latest_failure(alerts, monitor).filter(|alert| alert.resolved_at.is_none());
+    add_failed_time(alerts, monitor, failure.map_or(until, |alert| alert.since)..until);
 }
 
 fn add_failed_time(alerts: &mut Alerts, monitor: &str, period: Range<DateTime<Utc>>) {

@@ -199,8 +199,9 @@ fn failure_of_monitor_during_outage_counts_once() {
         .values_mut()
         .take(1)
         .for_each(|it| _ = it.update(at(2), Err(MonitorError("no answer".into())), true));
-    world.interrupted_at = Some(at(60 * 20));
-    (1..5).for_each(|seconds| world.evaluate(60 * 20 + seconds, None));
+    // The observation is more precise than the time of the decision.
+    world.interrupted_at = Some(at(60 * 20) + TimeDelta::microseconds(500));
+    (0..5).for_each(|seconds| world.evaluate(60 * 20 + seconds, None));
     world.evaluate(60 * 20 + 5, Some(1.0));
     let status = world.run_for(HOUR * 2);
     assert!(status.message.contains("could not be evaluated for 33% of the run"), "{}", status.message);
