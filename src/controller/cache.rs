@@ -179,7 +179,7 @@ impl RunCache {
         inner.settled_notifications.retain(|id| pending.clone().any(|notification| notification.id == *id));
         inner.latest = Some(run);
         if self.failures.has_errors() {
-            // The tasks have probably failed for the same reason as the previous write.
+            // The API server accepts writes again, so failed tasks can be retried immediately.
             inner.failed_tasks.clear();
         }
         self.failures.clear();

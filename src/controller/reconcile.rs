@@ -50,7 +50,7 @@ const TASK_GRACE_PERIOD: Duration = Duration::from_secs(30);
 const MAX_ERROR: usize = 1_024;
 /// Time without a successful status write that counts as an outage. A server whose storage is full still responds to other requests.
 const MAX_WRITE_DELAY: Duration = Duration::from_secs(5);
-/// Maximum delay after a failed request. No event reports that the API server accepts writes again.
+/// Maximum delay after a failed request. Only a retry shows that the API server accepts writes again.
 const MAX_REQUEST_BACKOFF: Duration = Duration::from_secs(4);
 /// Delays after conflicts.
 const CONFLICT_BACKOFF: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(3) };
@@ -369,7 +369,7 @@ impl ReconcileError {
         Self::Panic(text.unwrap_or_else(|| "without a message".into()))
     }
 
-    /// Returns the delays after this error. A long delay would extend an outage, while timeouts expire and faults remain active.
+    /// Returns the delays after this error. Failed requests get short delays, because timeouts keep running and faults remain active.
     const fn backoff(&self, default: Backoff) -> Backoff {
         match self {
             Self::Api(_) => Backoff { longest: MAX_REQUEST_BACKOFF, ..default },

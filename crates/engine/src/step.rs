@@ -97,7 +97,7 @@ pub(super) fn start(
     reset_for_next_attempt(step, context.now);
     let key = StepKey { attempt: step.attempt, ..key.clone() };
     step.state = StepState::Active;
-    // A step whose request has failed shows the cause until the API server accepts the object.
+    // The status keeps the error of a rejected or failed request until the API server accepts the object.
     if step.blocked_at.is_none() && !(step.lost_attempts > 0 && has_failed_request(step)) {
         step.reason.clear();
         step.message.clear();

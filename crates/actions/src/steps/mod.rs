@@ -114,7 +114,7 @@ soak_api::step_kinds!([list_permissions]());
 ///
 /// Returns either the result or the current state with a [`StepHandle`]. Keep the handle until the attempt has finished. If it is unknown
 /// whether a create request succeeded, the state is [`StepObservation::Unknown`]: the request is never repeated, and later observations
-/// decide. [`StepObservation::RequestFailed`] means that the step can start again.
+/// decide. [`StepObservation::RequestFailed`] means that a request failed during an outage and that the step can start again.
 /// [`StepObservation::Rejected`] means that the API server may accept the request later.
 pub async fn begin(ctx: &StepContext<'_>) -> StartedStep {
     each_kind!(&ctx.step.action, step => step.begin(ctx).await)

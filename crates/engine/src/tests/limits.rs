@@ -281,7 +281,7 @@ fn object_that_step_has_deleted_does_not_count() {
 }
 
 #[test]
-fn slow_step_has_outage_after_outage_of_api_server_but_not_after_pause() {
+fn slow_step_counts_as_outage_after_reconnect_but_not_after_operator_pause() {
     for was_server_down in [true, false] {
         let mut world = World::new(spec_with_pod("slow", json!({}))).behavior("slow", &[Behavior::Runs]);
         world.interrupted_at = Some(world.now - TimeDelta::seconds(20));

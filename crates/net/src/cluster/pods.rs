@@ -142,7 +142,7 @@ impl PodCache {
         self.reconnected_at().max(clock::resumed_at())
     }
 
-    /// Returns the same time as [`interrupted_at`](Self::interrupted_at), but ignores pauses of the operator. A pause doesn't affect other clients.
+    /// Returns the end of the last outage of the API server. Pauses of the operator don't count, because they don't affect other clients.
     pub fn reconnected_at(&self) -> Option<DateTime<Utc>> {
         let to_date = |at: Instant| clock::now() - at.elapsed() + at.saturating_duration_since(Instant::now());
         let index = lock(&self.index);

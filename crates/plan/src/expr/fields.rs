@@ -83,7 +83,7 @@ impl<'a> Field<'a> {
         Some(format!("`{name}` must be compared with {}", error?.to_string().rsplit_once("expected ")?.1))
     }
 
-    /// Returns a message if `key` is a literal that the field never has as a key.
+    /// Returns a message if the field can never contain the literal `key`, such as a header name with uppercase letters.
     pub(super) fn find_impossible_key(self, key: &IdedExpr) -> Option<String> {
         let Expr::Literal(LiteralValue::String(key)) = &key.expr else { return None };
         let has_uppercase = key.inner().contains(char::is_uppercase);

@@ -199,7 +199,7 @@ fn failure_of_monitor_during_outage_counts_once() {
         .values_mut()
         .take(1)
         .for_each(|it| _ = it.update(at(2), Err(MonitorError("no answer".into())), true));
-    // The observation is more precise than the time of the decision.
+    // The time of a decision is truncated to milliseconds, so `interrupted_at` can be slightly later.
     world.interrupted_at = Some(at(60 * 20) + TimeDelta::microseconds(500));
     (0..5).for_each(|seconds| world.evaluate(60 * 20 + seconds, None));
     world.evaluate(60 * 20 + 5, Some(1.0));
