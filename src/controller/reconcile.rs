@@ -34,6 +34,7 @@ use crate::telemetry::{ErrorClass, StatusWrite};
 use soak_api::{names::event, text};
 use soak_net::{
     clock,
+    cluster::error::{Class, classify},
     fair::{self, FairPermit},
     memory::OutOfMemory,
     results::StoreError,
@@ -370,9 +371,11 @@ impl ReconcileError {
     }
 
     /// Returns the delays after this error. Failed requests get short delays, because timeouts keep running and faults remain active.
-    const fn backoff(&self, default: Backoff) -> Backoff {
+    fn backoff(&self, default: Backoff) -> Backoff {
         match self {
-            Self::Api(_) => Backoff { longest: MAX_REQUEST_BACKOFF, ..default },
+            Self::Api(error) if classify(error).class != Class::Invalid => {
+                Backoff { longest: MAX_REQUEST_BACKOFF, ..default }
+            }
             _ => default,
         }
     }
@@ -580,10 +583,11 @@ mod tests {
     }
 
     #[test]
-    fn failed_request_is_repeated_within_seconds() {
-        let status = kube::core::Status::failure("etcdserver: mvcc: database space exceeded", "");
-        let delay = |error: ReconcileError| error.backoff(RunController::BACKOFF).after(20);
-        assert!(delay(api_error(kube::Error::Api(Box::new(status)))) <= Duration::from_secs(5));
-        assert!(delay(ReconcileError::Timeout) >= Duration::from_mins(1));
+    fn failed_request_is_repeated_within_seconds_unless_it_is_invalid() {
+        for (code, is_soon) in [(500, true), (422, false)] {
+            let error = kube::Error::Api(Box::new(kube::core::Status { code, ..Default::default() }));
+            let delay = api_error(error).backoff(RunController::BACKOFF).after(20);
+            assert_eq!(delay <= Duration::from_secs(5), is_soon, "{code}");
+        }
     }
 }
