@@ -455,10 +455,10 @@ pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<Monitor
     let percent =
         (milliseconds.saturating_mul(100) / (end - alerts.first_cycle_at?).num_milliseconds().max(1)).min(100);
     let share = if percent == 0 { "less than 1".to_owned() } else { percent.to_string() };
-    let cause = match latest {
-        Some(alert) if alerts.downtime_milliseconds <= milliseconds / 2 => alert.cause.as_str(),
-        None if alerts.downtime_milliseconds == 0 => "its requests or evaluations failed",
-        _ => "the operator was down or could not reach its API server",
+    let cause = if alerts.downtime_milliseconds > milliseconds / 2 {
+        "the operator was down or could not reach its API server"
+    } else {
+        latest.map_or("its requests or evaluations failed", |alert| &alert.cause)
     };
     let message = format!("monitor {name} could not be evaluated for {share}% of the run: {cause}");
     Some(MonitorGap { is_long: percent >= 50, message })
