@@ -246,7 +246,7 @@ fn classify_forbidden(status: &Status) -> ApiFailure {
     {
         // Caused by a LimitRange, or by a quota that requires limits.
         Class::Invalid
-    } else if text.contains("forbidden: ") {
+    } else if text.contains(" is forbidden: ") {
         Class::AdmissionDenied
     } else {
         // The response is not from the API server. As with the status 401, the credentials may be accepted later.

@@ -157,7 +157,7 @@ mod tests {
             ),
             (403, "Forbidden", "exceeded quota: records", true, "raise the quota"),
             (403, "Forbidden", "is forbidden: status unknown for quota: records", true, "raise the quota"),
-            (403, "", "<h1>403 Forbidden</h1>", true, "check the gateway"),
+            (403, "", "access forbidden: token expired", true, "check the gateway"),
             (422, "Invalid", "too long", false, "admission policies"),
             (409, "Conflict", "changed", true, "trying again"),
             (429, "TooManyRequests", "busy", true, "trying again"),
