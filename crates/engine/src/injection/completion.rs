@@ -19,6 +19,9 @@ use soak_plan::{
 /// Maximum interruption of the checks with which the time to recover still counts as measured.
 pub(super) const MAX_CHECK_GAP: TimeDelta = TimeDelta::seconds(5);
 
+/// Maximum time by which failed requests can delay the confirmation of a fault without making its start time unknown.
+const MAX_CONFIRMATION_DELAY: TimeDelta = TimeDelta::seconds(1);
+
 /// Time after the deadline within which the operator reverts a fault, unless its requests fail (L2).
 const MAX_REVERT_DELAY: TimeDelta = TimeDelta::seconds(10);
 
@@ -285,7 +288,16 @@ impl InjectionMachine<'_> {
     /// interruption, so the next interruption would otherwise hide the delay.
     pub(super) fn record_outage(&mut self) {
         // Other reverts can be slow even if no request fails, because they wait for deletions.
-        self.status.had_outage |= self.has_missed_start_or_end() || self.late_reverts().any(is_immediate);
+        self.status.had_outage |=
+            self.has_missed_start_or_end() || self.may_have_lost_response() || self.late_reverts().any(is_immediate);
+    }
+
+    /// Returns whether a failed request may have injected the fault before a later request confirmed the fault.
+    fn may_have_lost_response(&self) -> bool {
+        let Some((start, end)) = self.status.journaled_at.zip(self.status.injected_at) else { return false };
+        start + MAX_CONFIRMATION_DELAY < end
+            && self.observations.interrupted_at.is_some_and(|at| (start..=end).contains(&at))
+            && self.status.journal.iter().any(|entry| is_immediate(&entry.revert))
     }
 
     fn late_reverts(&self) -> impl Iterator<Item = &RevertAction> {

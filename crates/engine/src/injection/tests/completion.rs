@@ -819,3 +819,17 @@ fn slow_recovery_soon_after_outage_is_not_measured() {
         assert_eq!(status.time_to_recover_seconds.is_some(), is_measured, "{}", status.message);
     }
 }
+
+#[test]
+fn fault_confirmed_after_failed_request_has_no_time_to_recover() {
+    for has_failed in [false, true] {
+        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+        let sent_at = world.now - TimeDelta::seconds(4);
+        world.injection.status.as_mut().unwrap().journaled_at = Some(sent_at);
+        start_revert(&mut world);
+        let (reverted, interrupted_at) =
+            (entry(EntryObservation::Reverted { message: String::new() }), has_failed.then_some(sent_at));
+        let status = world.decide(&InjectionObservations { interrupted_at, ..reverted }).status;
+        assert_eq!((status.had_outage, status.time_to_recover_seconds.is_none()), (has_failed, has_failed));
+    }
+}
