@@ -121,7 +121,8 @@ pub(super) fn resolve_obsolete_alerts(plan: &Plan, status: &mut SoakRunStatus, c
     let (roles, Some(alerts)) = (&status.roles, &mut status.alerts) else { return };
     // Earlier outages of a monitor's new cluster must not count as failures of the monitor.
     for monitor in plan.monitors.iter().filter(|it| it.cluster.as_ref().is_some_and(|name| roles.contains_key(name))) {
-        add_ongoing_failure(alerts, &monitor.name, context.now);
+        let since = failing_since(alerts, &monitor.name).unwrap_or(context.now);
+        add_failed_time(alerts, &monitor.name, since..context.now);
     }
     alerts.items.retain_mut(|alert| {
         let monitor = plan.monitors.iter().find(|monitor| monitor.name == alert.monitor);
@@ -145,7 +146,7 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
         alerts.first_cycle_at.get_or_insert(cycle.started_at);
     }
     if status.termination.is_none() {
-        measure_downtime(&plan.monitors, &mut alerts, context);
+        measure_downtime(&plan.monitors, &status.roles, &mut alerts, context);
     }
     let observations = &context.observations.monitors;
     let observed = plan.monitors.iter().filter_map(|monitor| Some((monitor, observations.get(&monitor.name)?)));
@@ -169,7 +170,12 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
 
 /// Adds the time for which the operator was down or could not store alerts. To know that time, the operator writes the status at intervals
 /// of 5 % of the run.
-fn measure_downtime(monitors: &[MonitorPlan], alerts: &mut Alerts, context: &mut Context<'_>) {
+fn measure_downtime(
+    monitors: &[MonitorPlan],
+    roles: &BTreeMap<String, String>,
+    alerts: &mut Alerts,
+    context: &mut Context<'_>,
+) {
     let Some(first_cycle_at) = alerts.first_cycle_at else { return };
     if alerts.renew_at.is_some_and(|at| !context.has_reached(at)) {
         return;
@@ -178,7 +184,11 @@ fn measure_downtime(monitors: &[MonitorPlan], alerts: &mut Alerts, context: &mut
     if let Some((start, end)) = alerts.renew_at.zip(resumed_at).filter(|(start, end)| start < end) {
         alerts.downtime_milliseconds = alerts.downtime_milliseconds.saturating_add((end - start).num_milliseconds());
         for monitor in monitors {
-            add_ongoing_failure(alerts, &monitor.name, start);
+            let cluster = resolve_cluster(monitor, roles).and_then(|name| context.observations.clusters.get(&name));
+            let outage_at =
+                cluster.and_then(|it| it.outage.as_ref()).filter(|it| start < it.end).map_or(start, |it| it.start);
+            let failed_at = failing_since(alerts, &monitor.name).map_or(outage_at, |at| at.min(outage_at));
+            add_failed_time(alerts, &monitor.name, failed_at..start);
             // A failure of the monitor during the downtime must not count a second time.
             add_failed_time(alerts, &monitor.name, end..end);
         }
@@ -444,9 +454,8 @@ pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<Monitor
     let end = last.started_at + TimeDelta::milliseconds(last.duration_milliseconds);
     let gap = |monitor: &MonitorPlan| {
         let latest = latest_failure(alerts, &monitor.name);
-        let current = latest
-            .filter(|it| it.resolved_at.is_none())
-            .map_or(0, |it| failed_milliseconds(alerts, &monitor.name, it.since..end));
+        let current = failing_since(alerts, &monitor.name)
+            .map_or(0, |since| failed_milliseconds(alerts, &monitor.name, since..end));
         let earlier = alerts.monitors.iter().find(|it| it.name == monitor.name).map_or(0, |it| it.failed_milliseconds);
         (earlier.saturating_add(current).saturating_add(alerts.downtime_milliseconds), monitor.name.clone(), latest)
     };
@@ -476,10 +485,9 @@ fn latest_failure<'a>(alerts: &'a Alerts, monitor: &str) -> Option<&'a Alert> {
     alerts.items.iter().rfind(|alert| alert.monitor == monitor && alert.alert == reason::MONITOR_FAILED)
 }
 
-/// Counts the current failure of a monitor, if any, up to `until`.
-fn add_ongoing_failure(alerts: &mut Alerts, monitor: &str, until: DateTime<Utc>) {
-    let failure = latest_failure(alerts, monitor).filter(|alert| alert.resolved_at.is_none());
-    add_failed_time(alerts, monitor, failure.map_or(until, |alert| alert.since)..until);
+/// Returns the start of the current failure of a monitor.
+fn failing_since(alerts: &Alerts, monitor: &str) -> Option<DateTime<Utc>> {
+    latest_failure(alerts, monitor).filter(|alert| alert.resolved_at.is_none()).map(|alert| alert.since)
 }
 
 fn add_failed_time(alerts: &mut Alerts, monitor: &str, period: Range<DateTime<Utc>>) {

@@ -428,3 +428,17 @@ fn outage_before_swap_is_not_gap_of_monitor() {
     world.evaluate_subjects(3_601, 0, &[("hub-b/q", 1.0)]);
     assert_eq!((world.status().role_swaps, world.alert_status().monitors[0].failed_milliseconds), (1, 0));
 }
+
+#[test]
+fn outage_of_cluster_that_overlaps_downtime_counts_once() {
+    let mut world = start_with_roles(
+        json!([{"name": "m", "cluster": "hub-b", "resource": {"apiVersion": "v1", "kind": "ConfigMap", "name": "q"}}]),
+    );
+    world.evaluate_subjects(1, 0, &[("hub-b/q", 1.0)]);
+    let cluster = soak_plan::ClusterObservation { reachable: true, outage: Some(at(1)..at(60)), ..Default::default() };
+    world.clusters.insert("hub-b".into(), cluster);
+    (world.now, world.interrupted_at) = (at(60), Some(at(50)));
+    world.settle();
+    let alerts = world.alert_status();
+    assert_eq!((alerts.downtime_milliseconds, alerts.monitors[0].failed_milliseconds), (45_000, 14_000));
+}
