@@ -181,7 +181,7 @@ fn describe_active_step(plan: Option<&Plan>, status: &SoakRunStatus, section: &S
         let mut steps = section.phases.last()?.steps.iter();
         let step = steps.find(|step| !step.message.is_empty() && !step.state.is_final())?;
         let state = match step.state {
-            _ if step.blocked_at.is_some() => "is waiting",
+            _ if step.blocked_at.is_some() || step.reason == reason::SERVER_UNAVAILABLE => "is waiting",
             StepState::Waiting => "is waiting for a retry",
             _ => "is active",
         };

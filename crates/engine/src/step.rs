@@ -448,7 +448,9 @@ fn continue_stopping(step: &mut StepStatus, key: StepKey, context: &mut Context<
     context.request(Effect::StopStep(key));
     let since = step.stop_requested_at.unwrap_or(context.now);
     if context.has_reached(since + STOP_TIMEOUT) {
-        let cause = if is_stopping_after_failure(step) { format!("; {}", step.message) } else { String::new() };
+        let cause = describe_lost_cluster(step, context)
+            .or_else(|| is_stopping_after_failure(step).then(|| step.message.clone()));
+        let cause = cause.map_or_else(String::new, |cause| format!("; {cause}"));
         fail(step, reason::STOP_TIMEOUT, &format!("the step did not stop within five minutes{cause}"), context.now);
     }
 }
