@@ -295,9 +295,16 @@ impl InjectionMachine<'_> {
     /// Returns whether a failed request may have injected the fault before a later request confirmed the fault.
     fn may_have_lost_response(&self) -> bool {
         let Some((start, end)) = self.status.journaled_at.zip(self.status.injected_at) else { return false };
-        start + MAX_CONFIRMATION_DELAY < end
-            && self.observations.interrupted_at.is_some_and(|at| (start..=end).contains(&at))
-            && self.status.journal.iter().any(|entry| is_immediate(&entry.revert))
+        let Some(failed_at) = self.observations.interrupted_at.filter(|at| (start..=end).contains(at)) else {
+            return false;
+        };
+        let is_uncertain = |entry: &JournalEntry| match &entry.revert {
+            // A helper reports its start time.
+            RevertAction::Helper(_) => false,
+            // Other faults can start long after their request, for example at the end of a grace period.
+            revert => is_immediate(revert) || end <= failed_at + MAX_CHECK_GAP,
+        };
+        start + MAX_CONFIRMATION_DELAY < end && self.status.journal.iter().any(is_uncertain)
     }
 
     fn late_reverts(&self) -> impl Iterator<Item = &RevertAction> {

@@ -822,11 +822,14 @@ fn slow_recovery_soon_after_outage_is_not_measured() {
 
 #[test]
 fn fault_confirmed_after_failed_request_has_no_time_to_recover() {
-    for has_failed in [false, true] {
+    for (has_failed, is_deletion) in [(false, false), (true, false), (true, true)] {
         let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
         let sent_at = world.now - TimeDelta::seconds(4);
         world.injection.status.as_mut().unwrap().journaled_at = Some(sent_at);
         start_revert(&mut world);
+        if is_deletion {
+            world.injection.status.as_mut().unwrap().journal[0].revert = RevertAction::Restore { manifest: json!({}) };
+        }
         let (reverted, interrupted_at) =
             (entry(EntryObservation::Reverted { message: String::new() }), has_failed.then_some(sent_at));
         let status = world.decide(&InjectionObservations { interrupted_at, ..reverted }).status;
