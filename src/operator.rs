@@ -187,7 +187,7 @@ struct InjectionLimitOptions {
     /// Maximum percentage of the matching targets that one injection affects.
     #[arg(long, env = "SOAK_INJECTION_MAX_PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u8).range(1..=100))]
     injection_max_percent: u8,
-    /// Maximum number of injections that are active at the same time.
+    /// Maximum number of injections that are active at the same time. One namespace gets at most half of them.
     #[arg(long, env = "SOAK_INJECTION_MAX_ACTIVE", default_value_t = 16)]
     injection_max_active: usize,
 }

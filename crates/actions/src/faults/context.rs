@@ -263,7 +263,7 @@ impl FaultContext<'_> {
         }
         Err(InjectionError::permanent(
             reason::DENIED_BY_POLICY,
-            format!("namespace {namespace} does not allow injections; to allow them, set the label {key}={value}"),
+            format!("namespace {namespace} does not allow injections; it must exist and have the label {key}={value}"),
         ))
     }
 }
