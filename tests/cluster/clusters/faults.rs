@@ -8,7 +8,7 @@ use kube::{
 use serde_json::json;
 
 use crate::{
-    clusters::fixture::{RemoteAccount, TcpProxy, apply_secret, clusters, message, secrets},
+    clusters::fixture::{RemoteAccount, TcpProxy, apply_secret, clusters, connect_through_proxy, message, secrets},
     support::{Namespace, Operator, phase, wait_for},
 };
 use soak_api::{FailureInjection, failureinjection::InjectionPhase, status::RunPhase};
@@ -188,11 +188,7 @@ async fn outage_that_delays_revert_is_not_recovery_time() {
 #[tokio::test]
 async fn namespace_deleted_during_outage_leaves_no_fault_on_other_cluster() {
     let (namespace, remote) = (Namespace::create("clusters").await, Namespace::create("clusters").await);
-    let other = RemoteAccount::create(&remote).await;
-    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get", "list", "watch"]}]);
-    namespace.allow("secrets", rules).await;
-    let mut proxy = TcpProxy::start(other.address()).await;
-    apply_secret(&namespace, &other.kubeconfig_through(&proxy)).await;
+    let mut proxy = connect_through_proxy(&namespace, &remote).await;
     let operator = start_operator(&namespace);
     inject(&namespace, &remote).await;
     proxy.stop().await;

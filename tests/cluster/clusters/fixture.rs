@@ -86,6 +86,16 @@ pub async fn apply_secret(namespace: &Namespace, kubeconfig: &str) {
         .await;
 }
 
+/// Stores a kubeconfig in `namespace` that reaches `remote` through the returned proxy.
+pub async fn connect_through_proxy(namespace: &Namespace, remote: &Namespace) -> TcpProxy {
+    let other = RemoteAccount::create(remote).await;
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get", "list", "watch"]}]);
+    namespace.allow("secrets", rules).await;
+    let proxy = TcpProxy::start(other.address()).await;
+    apply_secret(namespace, &other.kubeconfig_through(&proxy)).await;
+    proxy
+}
+
 pub fn clusters() -> Value {
     json!([{"name": "hub-a"}, {"name": "hub-b", "kubeconfigSecretRef": {"name": "hub-b"}}])
 }

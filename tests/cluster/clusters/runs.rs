@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 
 use crate::{
     clusters::fixture::{
-        RemoteAccount, TcpProxy, apply_secret, apply_step, clusters, is_reachable, message, secrets, single_step,
+        RemoteAccount, TcpProxy, apply_secret, apply_step, clusters, connect_through_proxy, is_reachable, message,
+        secrets, single_step,
     },
     support::{
         Namespace, Operator,
@@ -242,11 +243,7 @@ async fn roles_swap_after_each_cycle_despite_operator_crashes() {
 #[tokio::test]
 async fn namespace_deleted_during_outage_leaves_no_objects_on_other_cluster() {
     let (namespace, remote) = (Namespace::create("clusters").await, Namespace::create("clusters").await);
-    let other = RemoteAccount::create(&remote).await;
-    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get", "list", "watch"]}]);
-    namespace.allow("secrets", rules).await;
-    let mut proxy = TcpProxy::start(other.address()).await;
-    apply_secret(&namespace, &other.kubeconfig_through(&proxy)).await;
+    let mut proxy = connect_through_proxy(&namespace, &remote).await;
     let _operator = Operator::start(&namespace);
     let mut apply = apply_step("there", "hub-b", "Run");
     apply["apply"]["manifest"]["metadata"]["namespace"] = json!(remote.name);
