@@ -232,7 +232,7 @@ fn monitor(monitor: u16, end: i64) -> MonitorRecord {
         fired: 0,
         width_milliseconds: width.unsigned_abs(),
         buckets: (0..BUCKETS).map(bucket).collect(),
-        pods: Vec::new(),
+        ..MonitorRecord::default()
     }
 }
 

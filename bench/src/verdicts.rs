@@ -1,11 +1,13 @@
 //! Benchmark `verdicts`: error rates of the statistics for simulated runs with correlated values and groups of failures.
 
+mod shapes;
+
 use std::time::Instant;
 
 use fastrand::Rng;
 use soak_analysis::{
-    Changes, Direction, Interval, Measurement, Range, Samples, Search, Series, Sketch, Thresholds, Verdict,
-    anytime_verdict, associations, change_points, compare, drifts, growth, percentile, quantile_interval,
+    Baseline, Changes, Direction, Goal, Interval, Measurement, Range, Samples, Search, Series, Sketch, Thresholds,
+    Verdict, anytime_verdict, associations, change_points, compare, drifts, growth, percentile, quantile_interval,
     success_interval, success_verdict,
 };
 
@@ -72,15 +74,15 @@ pub fn measure() -> Results {
     results.at_most("changePointMilliseconds", change_point_milliseconds(), 26.0);
     results.at_most("reportFalseAlarmRate", report_alarms(), 0.05);
     measure_checks(&mut results);
+    shapes::measure(&mut results);
     results.record("wall_seconds", rounded(started.elapsed().as_secs_f64()));
     results
 }
 
 /// Measures `criteria.checks`, whose statistics are computed from the limited data in the status.
 fn measure_checks(results: &mut Results) {
-    let at_most = |max: f64| Range { min: f64::NEG_INFINITY, max };
-    let verdict = |measured: Option<Measurement>, max: f64| measured.map(|it| it.compare(at_most(max), false));
-    let grows = |values: &[f64]| verdict(growth(&samples(values).series, at_most(0.0), CONFIDENCE), 0.0);
+    let verdict = |measured: Option<Measurement>, max: f64| measured.map(|it| it.compare(at_most(max).range, false));
+    let grows = |values: &[f64]| growth(&samples(values).series, at_most(0.0)).map(|it| it.verdict);
     let (failed, inconclusive) = (Some(Verdict::Failed), Some(Verdict::Inconclusive));
     for (name, goal, correlation) in [("Ar05", 0.05, 0.5), ("Ar09", 0.1, 0.9)] {
         let rate = |expected| share(|rng| grows(&noise(rng, 200, correlation)) == expected);
@@ -90,18 +92,17 @@ fn measure_checks(results: &mut Results) {
     let rising = |rng: &mut Rng| warm_up(rng).iter().map(|value| 2.0 * MEAN - value).collect::<Vec<_>>();
     results.at_most("checkGrowthFalseAlarmRateWarmUp", share(|rng| grows(&rising(rng)) == failed), 0.1);
     results.at_least("checkLeakFoundRate", share(|rng| grows(&leak(rng)) == failed), 0.95);
-    // The status has fewer means for each pod.
-    let grows_in_pod = |values: &[f64]| {
-        let mut series = Series::new(24, 1);
-        series.merge_range(&samples(values).series, i64::MIN, i64::MAX);
-        verdict(growth(&series, at_most(0.0), CONFIDENCE), 0.0) == failed
-    };
+    let grows_in_pod = |values: &[f64]| growth(&pod_series(0, values), at_most(0.0)).map(|it| it.verdict) == failed;
     results.at_most("checkPodGrowthFalseAlarmRateAr09", share(|rng| grows_in_pod(&noise(rng, 200, 0.9))), 0.1);
     results.record("checkPodLeakFoundRate", share(|rng| grows_in_pod(&leak(rng))));
     for percent in [0_u8, 10, 15, 25] {
         let change = |rng: &mut Rng| {
             let earlier = [0; 7].map(|_| (night(rng, 0.5, 0.03, 0.0).iter().sum::<f64>() / 50.0, 50));
-            verdict(samples(&night(rng, 0.5, 0.03, f64::from(percent) / 100.0)).change(&earlier, CONFIDENCE), 0.1)
+            verdict(
+                samples(&night(rng, 0.5, 0.03, f64::from(percent) / 100.0))
+                    .change(Baseline { means: &earlier, width: None }, CONFIDENCE),
+                0.1,
+            )
         };
         results.record(&format!("checkChange{percent}FailedRate"), share(|rng| change(rng) == failed));
         results.record(&format!("checkChange{percent}InconclusiveRate"), share(|rng| change(rng) == inconclusive));
@@ -119,6 +120,17 @@ fn measure_checks(results: &mut Results) {
         let coverage = share(|rng| contains(samples(&failures(rng)).share(CONFIDENCE), 0.05));
         results.at_least(&format!("checkFailureRateCoverageGroupsOf{group}"), coverage, 0.9);
     }
+}
+
+fn at_most(max: f64) -> Goal {
+    Goal { range: Range { min: f64::NEG_INFINITY, max }, confidence: CONFIDENCE, needs_proof: false }
+}
+
+/// Returns values as the status keeps them for a pod, with one value per minute from the minute `start` on.
+fn pod_series(start: i64, values: &[f64]) -> Series {
+    let mut series = Series::new(24, 60_000);
+    (start..).zip(values).for_each(|(minute, value)| _ = series.record(minute * 60_000, *value));
+    series
 }
 
 /// Returns values as a check collects them, with one value per minute.

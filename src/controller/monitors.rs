@@ -18,7 +18,7 @@ use soak_engine::monitor::{self, bucket_width, was_firing_during};
 use soak_net::{cluster::connections::RunClusters, memory::CacheMemory};
 use soak_plan::{
     Plan,
-    monitor::{MonitorObservation, MonitorPlan, PodSeries},
+    monitor::{MonitorObservation, MonitorPlan, PodSeries, VALUE},
 };
 
 /// Number of buckets for the samples of one monitor in a record.
@@ -140,6 +140,9 @@ fn monitor_records(
 ) -> Vec<MonitorRecord> {
     let record = |monitor: &MonitorPlan| {
         let (series, pods) = samples(monitor);
+        let mut pods: Vec<_> = pods.pods().iter().map(|pod| pod.map(series_record)).collect();
+        let subjects = pods.iter_mut().filter_map(|it| Some((it.pod.clone(), it.series.remove(VALUE)?))).collect();
+        pods.retain(|pod| !pod.series.is_empty());
         MonitorRecord {
             name: monitor.name.clone(),
             kind: monitor.source.kind().into(),
@@ -147,7 +150,8 @@ fn monitor_records(
             fired: status.monitors().iter().find(|it| it.name == monitor.name).map_or(0, |it| it.fired),
             width_milliseconds: series.width(),
             buckets: bucket_records(&series),
-            pods: pods.pods().iter().map(|pod| pod.map(series_record)).collect(),
+            pods,
+            series: subjects,
         }
     };
     plan.monitors.iter().map(record).collect()

@@ -13,11 +13,13 @@ pub struct Search {
     pub significance: f64,
     /// Seed of the simulation. The same seed gives the same result.
     pub seed: u64,
+    /// Smallest difference that the values can show, such as the width of a bucket. Equal values hide noise of this size.
+    pub resolution: f64,
 }
 
 impl Default for Search {
     fn default() -> Self {
-        Self { min_size: 3, significance: 0.05, seed: 1 }
+        Self { min_size: 3, significance: 0.05, seed: 1, resolution: 0.0 }
     }
 }
 
@@ -71,7 +73,7 @@ pub fn change_points(series: &[f64], search: &Search) -> Changes {
         let Some(division) = sums.divide(begin, end, min_size).filter(|division| division.score > 0.0) else {
             continue;
         };
-        let score = division.score / noise.square;
+        let score = division.score / noise.square.max(2.0 * search.resolution.powi(2));
         let p_value = without_change
             .get_or_insert_with(|| Extremes::simulate(&noise, values.len(), min_size, &mut Rng::with_seed(search.seed)))
             .p_value(score);
@@ -81,11 +83,11 @@ pub fn change_points(series: &[f64], search: &Search) -> Changes {
         }
     }
     found.sort_unstable_by_key(|change| change.index);
-    // With both neighbors known, the place of a change can be determined more precisely.
+    // With both neighbors known, the place of a change can be determined more precisely. It can be the newest value.
     for place in 0..found.len() {
         let begin = place.checked_sub(1).map_or(0, |before| found[before].index);
         let end = found.get(place + 1).map_or(values.len(), |after| after.index);
-        if let Some(division) = sums.best(begin, end, min_size) {
+        if let Some(division) = sums.best(begin, end, 1) {
             found[place].index = division.at;
         }
     }

@@ -1,7 +1,7 @@
 //! Comparison of a run with one or more earlier runs.
 
 use crate::{
-    estimate::{Estimate, mean},
+    estimate::{Estimate, run_mean},
     probability::adjust_p_values,
     sample::percentile,
 };
@@ -11,7 +11,7 @@ use crate::{
 pub struct Thresholds {
     /// Chance that any metric is reported as changed if none is.
     pub significance: f64,
-    /// Minimum relevant difference, as a share of the median before.
+    /// Minimum relevant difference, as a share of the mean before.
     pub smallest_share: f64,
     /// Usual standard deviation between the means of two runs of the same version, as a share of the mean.
     pub usual_variation: f64,
@@ -23,8 +23,10 @@ impl Default for Thresholds {
     }
 }
 
-/// Number of earlier runs that say as much about their variation as `usual_variation` does.
-const USUAL_RUNS: f64 = 20.0;
+/// Degrees of freedom of a variation that is assumed instead of measured.
+const ASSUMED_FREEDOM: f64 = 20.0;
+/// Standard error of a run's mean that is always plausible, as a share of the mean of the other side. A rare stall can cause it.
+const PLAUSIBLE_ERROR: f64 = 0.1;
 
 /// Result of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -35,7 +37,7 @@ pub enum Change {
     Lower,
     /// The runs differ by less than the minimum relevant difference.
     Same,
-    /// The runs can differ, but not by more than runs of the same version do.
+    /// The values show neither that the runs differ nor that they are the same.
     Unclear,
     InsufficientData,
 }
@@ -47,7 +49,9 @@ pub struct Comparison {
     pub count_after: usize,
     pub median_before: Option<f64>,
     pub median_after: Option<f64>,
-    /// Difference between the means of these runs, with outliers limited.
+    /// Mean of the means of the earlier runs.
+    pub mean_before: Option<f64>,
+    /// Difference between the means of these runs.
     pub shift: Option<Estimate>,
     /// Chance that a value after is larger than one before: A12 of Vargha and Delaney 2000 (J. Educational and Behavioral
     /// Statistics 25, 101-132).
@@ -63,7 +67,7 @@ pub struct Comparison {
 /// are ignored.
 ///
 /// Two runs of the same version differ by more than their cycles explain, because conditions change between runs. One earlier run can't
-/// show how much, so `usual_variation` is assumed, and corrected by the variation of several earlier runs.
+/// show how much, so `usual_variation` is assumed. If several earlier runs vary more, their variation counts.
 pub fn compare(metrics: &[(Vec<&[f64]>, &[f64])], thresholds: &Thresholds) -> Vec<Comparison> {
     let mut comparisons: Vec<Comparison> =
         metrics.iter().map(|(before, after)| describe(before, after, thresholds)).collect();
@@ -84,14 +88,26 @@ fn describe(before: &[&[f64]], after: &[f64], thresholds: &Thresholds) -> Compar
         values.sort_unstable_by(f64::total_cmp);
         values
     };
-    let means: Vec<Estimate> = runs.iter().filter_map(|run| mean(run)).collect();
-    let difference = mean(&after).and_then(|after| Difference::new(&means, &after, thresholds.usual_variation));
-    let (before, after) = (sorted(runs.concat()), sorted(after));
+    let (before, ordered, after) = (sorted(runs.concat()), run_mean(&after), sorted(after));
+    let means: Vec<(Estimate, usize)> = runs.iter().filter_map(|run| Some((run_mean(run)?, run.len()))).collect();
+    #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+    let mean_before = means.iter().map(|(run, _)| run.value / means.len() as f64).reduce(|sum, it| sum + it);
+    let width = |sorted: &[f64]| sorted.last().zip(sorted.first()).map_or(0.0, |(last, first)| last - first);
+    let difference = ordered.zip(mean_before).and_then(|(new, old)| {
+        let limit = |&(run, count): &(Estimate, usize)| limit_noise(run, count as u64, new.value, width(&after));
+        let earlier: Vec<Estimate> = means.iter().map(limit).collect();
+        Difference::new(
+            &earlier,
+            &limit_noise(new, after.len() as u64, old, width(&before)),
+            thresholds.usual_variation,
+        )
+    });
     Comparison {
         count_before: before.len(),
         count_after: after.len(),
         median_before: percentile(&before, 0.5),
         median_after: percentile(&after, 0.5),
+        mean_before,
         shift: difference.map(|difference| difference.shift),
         superiority: superiority(&before, &after),
         p_value: difference.map(|difference| difference.between_versions.p_value()),
@@ -101,8 +117,8 @@ fn describe(before: &[&[f64]], after: &[f64], thresholds: &Thresholds) -> Compar
 }
 
 fn classify(comparison: &Comparison, adjusted: f64, thresholds: &Thresholds) -> Change {
-    let Some((shift, median)) = comparison.shift.zip(comparison.median_before) else { return Change::Unclear };
-    let relevant = thresholds.smallest_share * median.abs();
+    let Some((shift, mean)) = comparison.shift.zip(comparison.mean_before) else { return Change::Unclear };
+    let relevant = thresholds.smallest_share * mean.abs();
     let (low, high) = shift.interval(1.0 - thresholds.significance);
     if adjusted <= thresholds.significance && shift.value.abs() >= relevant {
         if shift.value > 0.0 { Change::Higher } else { Change::Lower }
@@ -113,10 +129,20 @@ fn classify(comparison: &Comparison, adjusted: f64, thresholds: &Thresholds) -> 
     }
 }
 
+/// Limits the error of the mean of `count` values to what the other side of a comparison makes plausible, given its mean and the `width`
+/// of its range. Otherwise, stalls that only one side has would hide their own effect.
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+pub(crate) fn limit_noise(run: Estimate, count: u64, mean: f64, width: f64) -> Estimate {
+    // A standard deviation is at most half of the range.
+    let limit = (width / 2.0 / (count as f64).sqrt()).max(PLAUSIBLE_ERROR * mean.abs());
+    // Values that were always 0, such as counts of rare errors, have no scale.
+    if limit > 0.0 && run.error > limit { Estimate { error: limit, freedom: ASSUMED_FREEDOM, ..run } } else { run }
+}
+
 /// Difference between a run and earlier ones.
 #[derive(Clone, Copy)]
 pub(crate) struct Difference {
-    shift: Estimate,
+    pub(crate) shift: Estimate,
     /// The same difference, with an error that includes the variation between runs of one version.
     pub(crate) between_versions: Estimate,
 }
@@ -136,17 +162,17 @@ impl Difference {
         });
         // What the errors of the means don't explain is the variation between runs.
         let squares = before.iter().map(|run| (run.value - mean) * (run.value - mean)).sum::<f64>();
-        let excess = (squares - errors * (runs - 1.0) / runs).max(0.0);
-        let usual = usual_variation * mean;
-        let variance = (USUAL_RUNS * usual * usual + excess) / (USUAL_RUNS + runs - 1.0);
-        let (within, between) = (shift.error * shift.error, variance * (1.0 + 1.0 / runs));
-        // The errors of short runs are less certain than the variation between runs, so both count (Welch-Satterthwaite).
-        let freedom = if shift.freedom >= USUAL_RUNS {
-            shift.freedom
-        } else {
-            (within + between).powi(2) / (within.powi(2) / shift.freedom + between.powi(2) / (USUAL_RUNS + runs - 1.0))
-        };
-        let error = (within + between).sqrt();
+        let measured = (squares - errors * (runs - 1.0) / runs) / (runs - 1.0).max(1.0);
+        let usual = (usual_variation * mean).powi(2);
+        let parts = [
+            (shift.error * shift.error, shift.freedom),
+            (usual * (1.0 + 1.0 / runs), ASSUMED_FREEDOM + runs - 1.0),
+            ((measured - usual).max(0.0) * (1.0 + 1.0 / runs), (runs - 1.0).max(1.0)),
+        ];
+        let variance: f64 = parts.iter().map(|(variance, _)| variance).sum();
+        // Each part counts with its own certainty (Welch-Satterthwaite).
+        let freedom = 1.0 / parts.iter().map(|(part, freedom)| (part / variance).powi(2) / freedom).sum::<f64>();
+        let error = variance.sqrt();
         // Extreme values can overflow.
         error.is_finite().then_some(Self {
             shift,

@@ -1,21 +1,16 @@
 //! Leaks: whether a metric still grows or shrinks at the end of a run.
 
 use crate::{
-    estimate::{Estimate, block_means, coefficient, limit_outliers},
+    Verdict,
+    estimate::{Estimate, block_means},
+    growth::points,
+    lives::{Subject, grown_lives},
     probability::adjust_p_values,
+    rise::{Excuse, Rise},
 };
 
 /// Minimum number of values.
-pub const MIN_VALUES: usize = 10;
-/// Share of the series after which a drift must continue. A change that ends before is a warm-up.
-const SETTLING: f64 = 0.6;
-/// Chance that values that have settled seem to continue their change.
-const SETTLED_SIGNIFICANCE: f64 = 0.11;
-/// Minimum number of values for each degree of freedom of a slope. A short series can look independent by chance.
-const VALUES_PER_FREEDOM: f64 = 3.0;
-/// Minimum degrees of freedom of a slope. Real leaks are slightly curved, so their residuals resemble their neighbors. The standard error
-/// already includes this, and with fewer degrees of freedom even a steep leak would not be significant.
-const MIN_FREEDOM: f64 = 3.0;
+pub(crate) const MIN_VALUES: usize = 10;
 
 /// Direction of a drift.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -33,75 +28,95 @@ pub enum Direction {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Drift {
     pub direction: Direction,
-    /// Change for a step of 1 in time.
+    /// Change for a step of 1 in time, in the part of the series that shows the drift best.
     pub slope: Option<Estimate>,
-    /// Change over the whole series, as a share of the mean. Absent if the mean is 0.
+    /// Length of that part, which ends with the series. Absent if it is the whole series.
+    pub duration: Option<f64>,
+    /// Change over that part, as a share of the mean of the series. Absent if the mean is 0.
     pub growth: Option<f64>,
-    /// Chance of a slope as far from 0 without a drift, adjusted for the number of metrics.
+    /// Chance of a drift as clear in a series without one.
+    pub p_value: Option<f64>,
+    /// P-value, adjusted for the number of metrics.
     pub adjusted: Option<f64>,
 }
 
 /// Looks for drifts in metrics, each with its times, which ascend, and its values. Pairs with a number that isn't finite are ignored.
 ///
-/// The slope is fitted by least squares. Its standard error holds for values that resemble their neighbors (see [`Estimate`]).
-/// `significance` is the chance of any `Rising` or `Falling` if no metric drifts.
+/// The rules are those of a check of the [`growth`](crate::growth) with a threshold of 0. `significance` is the chance of any `Rising` or
+/// `Falling` if no metric drifts.
 pub fn drifts(metrics: &[(&[f64], &[f64])], significance: f64) -> Vec<Drift> {
-    let fits: Vec<Option<Fit>> = metrics.iter().map(|(times, values)| Fit::new(times, values)).collect();
-    let p_values: Vec<f64> = fits.iter().flatten().map(|fit| fit.slope.p_value()).collect();
-    let mut adjusted = adjust_p_values(&p_values).into_iter();
-    fits.iter()
-        .map(|fit| match fit {
-            Some(fit) => fit.classify(adjusted.next().unwrap_or(1.0), significance),
-            None => Drift { direction: Direction::InsufficientData, slope: None, growth: None, adjusted: None },
-        })
-        .collect()
+    let fit = |(times, values): &(&[f64], &[f64])| {
+        let points = times.iter().zip(*values).filter(|(time, value)| time.is_finite() && value.is_finite());
+        let (times, values): (Vec<f64>, Vec<f64>) = points.unzip();
+        Fit::new(&block_means(&times), &block_means(&values), 1.0 - significance).filter(|_| values.len() >= MIN_VALUES)
+    };
+    classify_all(&metrics.iter().map(fit).collect::<Vec<_>>(), significance)
 }
 
-/// A line through values, and whether its slope continues at the end.
-pub(crate) struct Fit {
-    pub(crate) slope: Estimate,
-    /// Slope after the time that a warm-up can take.
-    pub(crate) late_slope: Option<Estimate>,
-    growth: Option<f64>,
-    pub(crate) continues: bool,
+/// Looks for drifts per hour in the subjects of several monitors, as [`worst_growth`](crate::worst_growth) does. Returns the clearest drift
+/// of any life for each subject, in their order.
+pub fn subject_drifts(monitors: &[Vec<Subject<'_>>], significance: f64) -> Vec<Drift> {
+    let mut fits = Vec::new();
+    for subjects in monitors {
+        let lives = grown_lives(subjects);
+        fits.extend((0..subjects.len()).map(|subject| {
+            let points = lives.iter().filter(|it| it.0 == subject).filter_map(|(_, it)| points(it.buckets, it.width));
+            let fits = points.filter_map(|(hours, means)| Fit::new(&hours, &means, 1.0 - significance));
+            fits.min_by(|one, other| one.rise.p_value().total_cmp(&other.rise.p_value()))
+        }));
+    }
+    classify_all(&fits, significance)
+}
+
+fn classify_all(fits: &[Option<Fit>], significance: f64) -> Vec<Drift> {
+    let p_values: Vec<f64> = fits.iter().flatten().map(|fit| fit.rise.p_value()).collect();
+    let mut adjusted = adjust_p_values(&p_values).into_iter();
+    let direction = Direction::InsufficientData;
+    let unknown = Drift { direction, slope: None, duration: None, growth: None, p_value: None, adjusted: None };
+    let mut classify = |fit: &Fit| fit.classify(adjusted.next().unwrap_or(1.0), significance);
+    fits.iter().map(|fit| fit.as_ref().map_or(unknown, &mut classify)).collect()
+}
+
+/// Analysis of a series in the direction in which it drifts more clearly.
+struct Fit {
+    rise: Rise,
+    /// 1 if `rise` is about the values, and -1 if it is about their negations.
+    sign: f64,
+    mean: f64,
+    duration: f64,
 }
 
 impl Fit {
     #[expect(clippy::cast_precision_loss, reason = "there are few blocks")]
-    pub(crate) fn new(times: &[f64], values: &[f64]) -> Option<Self> {
-        let points = times.iter().zip(values).filter(|(time, value)| time.is_finite() && value.is_finite());
-        let (times, values): (Vec<f64>, Vec<f64>) = points.unzip();
-        if values.len() < MIN_VALUES {
-            return None;
-        }
-        // Times since 1970 would leave too few digits for their differences.
-        let times: Vec<f64> = times.iter().map(|time| time - times[0]).collect();
-        let (times, values) = (block_means(&times), block_means(&limit_outliers(&values)));
-        let ones = vec![1.0; times.len()];
-        let mut slope = coefficient(&values, &[ones.clone(), times.clone()])?;
-        slope.freedom = slope.freedom.min(values.len() as f64 / VALUES_PER_FREEDOM).max(MIN_FREEDOM);
-        let mean = values.iter().sum::<f64>() / values.len() as f64;
-        let change = slope.value * (times[times.len() - 1] - times[0]);
-        let knot = times[0] + SETTLING * (times[times.len() - 1] - times[0]);
-        let early = times.iter().map(|time| time.min(knot)).collect();
-        let late = times.iter().map(|time| (time - knot).max(0.0)).collect();
-        // The slope after the knot of a broken line.
-        let late_slope = coefficient(&values, &[ones, early, late]);
-        let continues = late_slope
-            .is_some_and(|late| late.value * slope.value > 0.0 && late.p_value() <= 2.0 * SETTLED_SIGNIFICANCE);
-        Some(Self { slope, late_slope, growth: (mean != 0.0).then(|| change / mean.abs()), continues })
+    fn new(times: &[f64], values: &[f64], confidence: f64) -> Option<Self> {
+        let (mean, duration) = (values.iter().sum::<f64>() / values.len() as f64, times.last()? - times.first()?);
+        let fit = |sign: f64| {
+            let signed: Vec<f64> = values.iter().map(|value| sign * value).collect();
+            Some(Self { rise: Rise::new(times, &signed, 0.0, confidence)?, sign, mean, duration })
+        };
+        let rank = |it: &Self| (it.rise.p_value(), -it.rise.whole().excess.value);
+        let (rising, falling) = (fit(1.0)?, fit(-1.0)?);
+        Some(if rank(&falling) < rank(&rising) { falling } else { rising })
     }
 
     fn classify(&self, adjusted: f64, significance: f64) -> Drift {
-        let direction = if adjusted > significance {
-            Direction::NotDetected
-        } else if !self.continues {
-            Direction::Settled
-        } else if self.slope.value > 0.0 {
-            Direction::Rising
-        } else {
-            Direction::Falling
+        let ((verdict, worst), whole) = (self.rise.worst(), self.rise.whole());
+        let has_settled = whole.excuse == Some(Excuse::WarmUp) && whole.excess.p_value() <= significance;
+        let (direction, window) = match verdict {
+            Verdict::Failed if adjusted <= significance && self.sign > 0.0 => (Direction::Rising, worst),
+            Verdict::Failed if adjusted <= significance => (Direction::Falling, worst),
+            Verdict::Passed if has_settled => (Direction::Settled, whole),
+            _ => (Direction::NotDetected, worst),
         };
-        Drift { direction, slope: Some(self.slope), growth: self.growth, adjusted: Some(adjusted) }
+        let slope = Estimate { value: self.sign * window.excess.value + 0.0, ..window.excess };
+        let change = slope.value * window.duration.unwrap_or(self.duration);
+        Drift {
+            direction,
+            slope: Some(slope),
+            duration: window.duration,
+            growth: (self.mean != 0.0).then(|| change / self.mean.abs()),
+            p_value: Some(self.rise.p_value()),
+            adjusted: Some(adjusted),
+        }
     }
 }

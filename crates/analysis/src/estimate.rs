@@ -2,13 +2,17 @@
 
 use crate::{
     probability::{student_p_value, student_quantile},
-    sample::spread,
+    shape::Shape,
 };
 
 /// Longer series are reduced to this number times the square root of their length.
 const BLOCKS: f64 = 3.0;
 /// Sums below this share of the values are rounding errors.
-const ROUNDING: f64 = 1e-10;
+pub(crate) const ROUNDING: f64 = 1e-10;
+/// Minimum degrees of freedom, however similar neighbors are. With fewer, an interval would reach far beyond all values.
+pub(crate) const MIN_FREEDOM: f64 = 3.0;
+/// Maximum number of means of neighbors.
+const MAX_BLOCKS: f64 = 64.0;
 
 /// A number with its standard error.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -45,72 +49,49 @@ impl Estimate {
     }
 }
 
-/// Returns the coefficient of the last column in a least-squares fit of `values`.
+pub(crate) fn dot(one: &[f64], other: &[f64]) -> f64 {
+    one.iter().zip(other).map(|(one, other)| one * other).sum()
+}
+
+pub(crate) fn subtract(from: &mut [f64], factor: f64, column: &[f64]) {
+    from.iter_mut().zip(column).for_each(|(value, part)| *value -= factor * part);
+}
+
+/// Returns the mean of the process that produced values in the order of time, or `None` for fewer than four values.
 ///
 /// Neighbors that resemble each other say less than independent values: the standard error and its degrees of freedom are
-/// those of `n (1 - r) / (1 + r)` values, where `r` is the correlation of neighboring residuals (Santer and others 2000,
+/// those of `n (1 - r) / (1 + r)` values, where `r` is the correlation of neighbors (Santer and others 2000,
 /// J. Geophysical Research 105, 7337-7356), corrected for its bias in short series (Marriott and Pope 1954, Biometrika 41, 390-402).
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
-pub(crate) fn coefficient(values: &[f64], columns: &[Vec<f64>]) -> Option<Estimate> {
-    let dot = |a: &[f64], b: &[f64]| -> f64 { a.iter().zip(b).map(|(a, b)| a * b).sum() };
-    let subtract = |from: &mut [f64], factor: f64, column: &[f64]| {
-        from.iter_mut().zip(column).for_each(|(value, part)| *value -= factor * part);
-    };
-    let (n, parameters) = (values.len() as f64, columns.len() as f64);
-    if n < parameters + 3.0 {
-        return None;
-    }
-    let mut orthogonal: Vec<Vec<f64>> = Vec::with_capacity(columns.len());
-    let mut residuals = values.to_vec();
-    let (mut value, mut length) = (0.0, 0.0);
-    for column in columns {
-        let mut rest = column.clone();
-        for before in &orthogonal {
-            let factor = dot(&rest, before) / dot(before, before);
-            subtract(&mut rest, factor, before);
-        }
-        length = dot(&rest, &rest);
-        if length <= ROUNDING * dot(column, column) {
-            return None;
-        }
-        value = dot(&residuals, &rest) / length;
-        subtract(&mut residuals, value, &rest);
-        orthogonal.push(rest);
-    }
-    let negligible = ROUNDING * ROUNDING * dot(values, values);
-    if value * value * length <= negligible {
-        value = 0.0;
-    }
+pub(crate) fn long_run_mean(values: &[f64]) -> Option<Estimate> {
+    let blocks = Some(block_means(values)).filter(|blocks| blocks.len() >= 4)?;
+    let n = blocks.len() as f64;
+    let value = blocks.iter().map(|block| block / n).sum();
+    let residuals: Vec<f64> = blocks.iter().map(|block| block - value).collect();
     let squares = dot(&residuals, &residuals);
-    if squares <= negligible {
-        return Some(Estimate { value, error: 0.0, freedom: n - parameters });
+    if squares <= ROUNDING * ROUNDING * dot(&blocks, &blocks) {
+        return Some(Estimate { value, error: 0.0, freedom: n - 1.0 });
     }
     let neighbors = dot(&residuals, &residuals[1..]) / squares;
-    let correlation = ((n * neighbors + parameters) / (n - parameters - 2.0)).clamp(0.0, 0.99);
-    let freedom = (n * (1.0 - correlation) / (1.0 + correlation) - parameters).max(1.0);
-    Some(Estimate { value, error: (squares / freedom / length).sqrt(), freedom })
+    let correlation = ((n * neighbors + 1.0) / (n - 3.0)).clamp(0.0, 0.99);
+    let freedom = (n * (1.0 - correlation) / (1.0 + correlation) - 1.0).max(MIN_FREEDOM);
+    Some(Estimate { value, error: (squares / freedom / n).sqrt(), freedom })
 }
 
-/// Returns the mean of values in the order of time, with outliers limited to Tukey's fences. Returns `None` for fewer than four values.
-pub fn mean(values: &[f64]) -> Option<Estimate> {
-    let blocks = block_means(&limit_outliers(values));
-    coefficient(&blocks, &[vec![1.0; blocks.len()]])
+/// Returns the mean of one run's values in the order of time, or `None` for fewer than four values. A drift or a step belongs to the run,
+/// so only the noise around its [`Shape`] makes the mean uncertain.
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+pub(crate) fn run_mean(values: &[f64]) -> Option<Estimate> {
+    let plain = long_run_mean(values)?;
+    let blocks = block_means(values);
+    let positions: Vec<f64> = (0..blocks.len()).map(|index| index as f64).collect();
+    let shaped = Shape::new(&positions, &blocks)?.estimate(&vec![1.0 / blocks.len() as f64; blocks.len()], &blocks);
+    // A shape also explains some of the noise, so it only counts if it explains most of the variation.
+    let error = if 2.0 * shaped.error < plain.error { shaped } else { plain };
+    Some(Estimate { value: values.iter().map(|value| value / values.len() as f64).sum(), ..error })
 }
 
-/// Replaces outliers by the nearest value that isn't one, so that a few can't hide or feign a change.
-pub(crate) fn limit_outliers(values: &[f64]) -> Vec<f64> {
-    let mut sorted = values.to_vec();
-    sorted.sort_unstable_by(f64::total_cmp);
-    match spread(&sorted) {
-        // If most values are equal, the others are the only information.
-        Some(spread) if spread.q1 < spread.q3 => {
-            values.iter().map(|value| value.clamp(spread.whisker_low, spread.whisker_high)).collect()
-        }
-        _ => values.to_vec(),
-    }
-}
-
-/// Returns means of neighbors. Their number grows with the square root of the number of values.
+/// Returns means of neighbors. Their number grows with the square root of the number of values, up to a limit.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,
@@ -118,7 +99,7 @@ pub(crate) fn limit_outliers(values: &[f64]) -> Vec<f64> {
     reason = "counts are far below 2^53"
 )]
 pub(crate) fn block_means(values: &[f64]) -> Vec<f64> {
-    let count = ((values.len() as f64).sqrt() * BLOCKS).ceil().min(values.len() as f64) as usize;
+    let count = ((values.len() as f64).sqrt() * BLOCKS).ceil().min(MAX_BLOCKS).min(values.len() as f64) as usize;
     let mean = |of: &[f64]| of.iter().map(|value| value / of.len() as f64).sum();
     (0..count).map(|block| mean(&values[block * values.len() / count..(block + 1) * values.len() / count])).collect()
 }

@@ -3,19 +3,18 @@
 #![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
 
 use crate::{
-    Bucket, Estimate, Series, Sketch, Thresholds, Verdict,
-    comparison::Difference,
-    drift::Fit,
-    estimate::{block_means, coefficient},
-    sample::ranks,
-    success_interval,
+    Estimate, Series, Sketch, Thresholds, Verdict,
+    comparison::{Difference, limit_noise},
+    estimate::{long_run_mean, run_mean},
+    quantile_shares, success_interval,
 };
 
 /// Maximum number of time intervals of [`Samples`].
 const BUCKETS: usize = 64;
 /// Maximum number of independent values for the interval of a percentile. More values would only slow down the computation.
 const MAX_INDEPENDENT: f64 = 20_000.0;
-const MILLISECONDS_PER_HOUR: f64 = 3_600_000.0;
+/// Number of time intervals from which the true mean almost certainly lies between their extremes.
+const ENCLOSING_BUCKETS: usize = 10;
 
 /// Value of a statistic with its confidence interval. An end of the interval is infinite if there are too few samples for it.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -27,23 +26,45 @@ pub struct Measurement {
     tolerance: f64,
     /// Whether noise alone often moves the value across a threshold, so that only the interval can show a failure.
     is_noisy: bool,
+    /// Share of the variance that more samples don't reduce.
+    lasting_variance: f64,
 }
 
 impl Measurement {
     /// Returns a value that is not an estimate, such as a maximum.
     pub const fn exact(value: f64) -> Self {
-        Self { value, low: value, high: value, tolerance: 0.0, is_noisy: false }
+        Self { value, low: value, high: value, tolerance: 0.0, is_noisy: false, lasting_variance: 0.0 }
     }
 
-    fn new(value: f64, error: Option<Estimate>, confidence: f64) -> Self {
+    pub(crate) fn new(value: f64, error: Option<Estimate>, confidence: f64) -> Self {
         let interval = error.map(|error| Estimate { value, ..error }.interval(confidence));
         let (low, high) = interval.unwrap_or((f64::NEG_INFINITY, f64::INFINITY));
-        Self { value, low, high, tolerance: 0.0, is_noisy: false }
+        Self { low, high, ..Self::exact(value) }
     }
 
     /// Removes the negative part of the interval, unless the smallest sample is negative.
     fn with_sign_of(self, smallest: f64) -> Self {
         if smallest >= 0.0 && self.low.is_finite() { Self { low: self.low.max(0.0), ..self } } else { self }
+    }
+
+    /// Limits the interval to the extremes of the statistic in single time intervals, if there are enough of them.
+    fn enclosed_by(self, parts: &[f64]) -> Self {
+        if parts.len() < ENCLOSING_BUCKETS {
+            return self;
+        }
+        let (min, max) = parts.iter().fold((self.value, self.value), |(min, max), it| (it.min(min), it.max(max)));
+        Self { low: self.low.max(min), high: self.high.min(max), ..self }
+    }
+
+    /// Returns how many times as many samples would exclude the nearest threshold from the interval, if the value stays the same. The
+    /// result is infinite if no number of samples would. Returns `None` if the interval is open.
+    pub fn effort_to_decide(&self, range: Range) -> Option<f64> {
+        let distance = |threshold: &f64| (threshold - self.value).abs();
+        let threshold = [range.min, range.max].into_iter().min_by(|a, b| distance(a).total_cmp(&distance(b)))?;
+        let reach =
+            Some(distance(if threshold < self.value { &self.low } else { &self.high })).filter(|it| it.is_finite())?;
+        let room = (distance(&threshold) / reach).powi(2) - self.lasting_variance;
+        Some(if room > 0.0 { (1.0 - self.lasting_variance) / room } else { f64::INFINITY })
     }
 
     /// Returns whether the statistic is within the range. If `needs_proof` is set, the whole interval must be inside or outside.
@@ -68,6 +89,15 @@ impl Measurement {
 pub struct Range {
     pub min: f64,
     pub max: f64,
+}
+
+/// Measurements of the earlier runs with which a run is compared.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Baseline<'a> {
+    /// Mean and number of samples of each run.
+    pub means: &'a [(f64, u64)],
+    /// Largest distance between two samples of a run, if it is known.
+    pub width: Option<f64>,
 }
 
 /// Samples of a metric. The sketch has their distribution, and the series shows how much they resemble their neighbors.
@@ -125,16 +155,18 @@ impl Samples {
     /// Returns the mean, or `None` without samples.
     pub fn mean(&self, confidence: f64) -> Option<Measurement> {
         let smallest = self.min()?;
-        Some(Measurement::new(self.sum() / self.count() as f64, self.mean_error(), confidence).with_sign_of(smallest))
+        let means: Vec<f64> = self.series.buckets().iter().map(|bucket| bucket.mean.into()).collect();
+        let mean = Measurement::new(self.sum() / self.count() as f64, self.mean_error(), confidence);
+        Some(mean.with_sign_of(smallest).enclosed_by(&means))
     }
 
     /// Returns the sum divided by the sum of `divisor`, whose samples must have the same times. Returns `None` if that sum is zero.
     pub fn ratio(&self, divisor: &Self, confidence: f64) -> Option<Measurement> {
         let value = Some(self.sum() / divisor.sum()).filter(|value| value.is_finite())?;
-        Some(
-            Measurement::new(value, ratio_error(&self.sums(), &divisor.sums()), confidence)
-                .with_sign_of(self.min()?.min(divisor.min()?)),
-        )
+        let (above, below) = (self.sums(), divisor.sums());
+        let ratios: Vec<f64> = above.iter().zip(&below).map(|(above, below)| above / below).collect();
+        let ratio = Measurement::new(value, ratio_error(&above, &below, long_run_mean), confidence);
+        Some(ratio.with_sign_of(self.min()?.min(divisor.min()?)).enclosed_by(&ratios))
     }
 
     /// Returns the share of samples that are 1 instead of 0.
@@ -155,42 +187,54 @@ impl Samples {
         // This number of independent values would have a mean with the same error.
         let independent = self.mean_error().map_or(1.0, |mean| self.sketch.variance() / (mean.error * mean.error));
         let independent = independent.min(MAX_INDEPENDENT.min(self.count() as f64)).max(1.0).floor();
-        let (low, high) = ranks(independent as usize, q, (1.0 - confidence) / 2.0, independent as usize);
-        let end = |rank: Option<usize>, sign: f64| {
-            let end = rank.and_then(|rank| self.sketch.quantile(rank as f64 / independent));
+        let (low, high) = quantile_shares(independent as usize, q, confidence);
+        let end = |share: Option<f64>, sign: f64| {
+            let end = share.and_then(|share| self.sketch.quantile(share));
             let widen = |end: f64| (end + sign * end.abs() * self.sketch.relative_error()).max(min).min(max);
             end.map_or(sign * f64::INFINITY, widen)
         };
         // The bounds of a histogram often equal the threshold, and the sketch can round them up.
         let tolerance = value.abs() * self.sketch.relative_error();
-        Some(Measurement {
-            value,
-            low: end(low, -1.0),
-            high: end(high.map(|rank| rank + 1), 1.0),
-            tolerance,
-            is_noisy: false,
-        })
+        let (low, high) = (end(low, -1.0), end(high, 1.0));
+        Some(Measurement { low, high, tolerance, ..Measurement::exact(value) })
     }
 
-    /// Returns the change of the mean as a share of the mean of earlier runs, each given by its mean and its number of samples. As in
-    /// [`compare`](crate::compare), the interval includes the variation between runs. Returns `None` for fewer than four samples.
-    pub fn change(&self, earlier: &[(f64, u64)], confidence: f64) -> Option<Measurement> {
-        let after = Estimate { value: self.mean(confidence)?.value, ..self.mean_error()? };
-        // Summaries have no standard errors, so earlier runs are assumed to vary as much as this one.
-        let with_error = |&(value, count): &(f64, u64)| Estimate {
-            value,
-            error: after.error * (self.count() as f64 / count.max(1) as f64).sqrt(),
-            ..after
-        };
-        let before: Vec<Estimate> = earlier.iter().map(with_error).collect();
-        let base = before.iter().map(|run| run.value / before.len() as f64).sum::<f64>().abs();
+    /// Returns the change of the mean as a share of the mean of earlier runs. As in [`compare`](crate::compare), the interval includes the
+    /// variation between runs. Returns `None` for fewer than four samples.
+    pub fn change(&self, Baseline { means, width }: Baseline<'_>, confidence: f64) -> Option<Measurement> {
+        let runs = means.len() as f64;
+        let base = means.iter().map(|(mean, _)| mean / runs).sum::<f64>();
+        let error = ratio_error(&self.sums(), &self.counts(), run_mean)?;
+        let mut after = Estimate { value: self.sum() / self.count() as f64, ..error };
         if base == 0.0 && after.value == 0.0 {
             return Some(Measurement::exact(0.0));
         }
-        let shift = Difference::new(&before, &after, Thresholds::default().usual_variation)?.between_versions;
-        let relative = Estimate { value: shift.value / base, error: shift.error / base, ..shift };
-        (relative.value.is_finite() && relative.error.is_finite())
-            .then(|| Measurement { is_noisy: true, ..Measurement::new(relative.value, Some(relative), confidence) })
+        // Summaries have no standard errors, so earlier runs are assumed to vary by the same share as this one, as far as their range allows.
+        let deviation = after.error * (self.count() as f64).sqrt() * (base / after.value).abs().min(1.0);
+        let deviation = deviation.min(width.map_or(f64::INFINITY, |width| width / 2.0));
+        let with_error =
+            |&(value, count): &(f64, u64)| Estimate { value, error: deviation / (count.max(1) as f64).sqrt(), ..after };
+        let before: Vec<Estimate> = means.iter().map(with_error).collect();
+        if let Some(width) = width {
+            after = limit_noise(after, self.count(), base, width);
+        }
+        // The threshold already allows for some variation, so each further run makes the assumed variation less important.
+        let usual = Thresholds::default().usual_variation / runs.sqrt();
+        let Difference { shift: within_runs, between_versions: shift } = Difference::new(&before, &after, usual)?;
+        let relative = Estimate { value: shift.value / base.abs(), error: shift.error / base.abs(), ..shift };
+        let change = Measurement::new(relative.value, Some(relative), confidence);
+        let lowest = if self.min()? >= 0.0 && base > 0.0 { -1.0 } else { f64::NEG_INFINITY };
+        let lasting_variance = 1.0 - (within_runs.error / shift.error).powi(2);
+        (relative.value.is_finite() && relative.error.is_finite()).then(|| Measurement {
+            low: change.low.max(lowest),
+            is_noisy: true,
+            lasting_variance,
+            ..change
+        })
+    }
+
+    fn counts(&self) -> Vec<f64> {
+        self.series.buckets().iter().map(|bucket| bucket.count.into()).collect()
     }
 
     fn sums(&self) -> Vec<f64> {
@@ -198,38 +242,17 @@ impl Samples {
     }
 
     fn mean_error(&self) -> Option<Estimate> {
-        let counts: Vec<f64> = self.series.buckets().iter().map(|bucket| bucket.count.into()).collect();
-        ratio_error(&self.sums(), &counts)
+        ratio_error(&self.sums(), &self.counts(), long_run_mean)
     }
 }
 
 /// Returns the standard error of a ratio of two sums (Cochran 1977, Sampling Techniques, section 6.3).
-fn ratio_error(dividends: &[f64], divisors: &[f64]) -> Option<Estimate> {
+fn ratio_error(dividends: &[f64], divisors: &[f64], mean: fn(&[f64]) -> Option<Estimate>) -> Option<Estimate> {
     let total: f64 = divisors.iter().sum();
     let (ratio, scale) = (dividends.iter().sum::<f64>() / total, total / divisors.len() as f64);
     let residuals: Vec<f64> =
         dividends.iter().zip(divisors).map(|(above, below)| (above - ratio * below) / scale).collect();
-    let blocks = block_means(&residuals);
-    coefficient(&blocks, &[vec![1.0; blocks.len()]]).filter(|it| it.error.is_finite())
-}
-
-/// Returns the growth of a series per hour, or `None` for fewer than ten time intervals.
-///
-/// A growth outside of `range` that doesn't continue until the end is a warm-up. In this case, the result is the growth after it.
-pub fn growth(series: &Series, range: Range, confidence: f64) -> Option<Measurement> {
-    let point = |it: &Bucket| (it.index as f64 * series.width() as f64 / MILLISECONDS_PER_HOUR, f64::from(it.mean));
-    let (hours, means): (Vec<f64>, Vec<f64>) = series.buckets().iter().map(point).unzip();
-    let fit = Fit::new(&hours, &means)?;
-    let irrelevant = Thresholds::default().smallest_share * f64::from(series.total()?.mean).abs();
-    let tolerance = irrelevant / (hours.last()? - hours.first()?);
-    let measure = |slope: Estimate| Measurement {
-        tolerance,
-        is_noisy: true,
-        ..Measurement::new(slope.value, Some(slope), confidence)
-    };
-    let whole = measure(fit.slope);
-    let is_warm_up = !fit.continues && whole.compare(range, false) != Verdict::Passed;
-    Some(fit.late_slope.filter(|_| is_warm_up).map_or(whole, measure))
+    mean(&residuals).filter(|it| it.error.is_finite())
 }
 
 #[cfg(test)]
@@ -252,28 +275,12 @@ mod tests {
     }
 
     #[test]
-    fn leak_fails_but_warm_up_does_not() {
-        let verdict = |until: u32| {
-            let memory = samples((0..600).map(|minute: u32| f64::from(1_000 + minute.min(until) + minute * 7 % 11)));
-            growth(&memory.series, at_most(0.0), 0.95).map(|it| it.compare(at_most(0.0), false))
-        };
-        assert_eq!([0, 200, 600].map(verdict), [Verdict::Passed, Verdict::Passed, Verdict::Failed].map(Some));
-    }
-
-    #[test]
     fn percentile_that_equals_threshold_is_within_it() {
         for median in [0.25, 0.5, 1.0, 1.5, 2.0, 2.5] {
             let measured = samples([0.1, median, median, 9.0]).quantile(0.5, 0.95);
             let verdicts = [median, median * 0.97].map(|max| measured.map(|it| it.compare(at_most(max), false)));
             assert_eq!(verdicts, [Verdict::Passed, Verdict::Failed].map(Some), "{median}");
         }
-    }
-
-    #[test]
-    fn curved_leak_fails_among_many_checks() {
-        let memory = samples((0..600).map(|minute: u32| 100.0 + f64::from(minute).powf(0.8)));
-        let verdict = growth(&memory.series, at_most(0.0), 0.995).map(|it| it.compare(at_most(0.0), false));
-        assert_eq!(verdict, Some(Verdict::Failed));
     }
 
     #[test]
@@ -289,11 +296,12 @@ mod tests {
         fn any_numbers_are_measured_without_panic(
             values in prop::collection::vec(prop_oneof![any::<f64>(), any::<f32>().prop_map(f64::from), Just(0.0)], 0..40),
             earlier in prop::collection::vec(any::<(f64, u64)>(), 0..3),
+            width in any::<Option<f64>>(),
         ) {
             let all = samples(values);
             prop_assert_eq!(Samples::from_text(&all.to_text()).count(), all.count());
-            let _ = (all.mean(0.95), all.quantile(0.9, 0.95), all.ratio(&all, 0.95), all.change(&earlier, 0.95));
-            let _ = (all.share(0.95), growth(&all.series, at_most(0.0), 0.95));
+            let _ = (all.mean(0.95), all.quantile(0.9, 0.95), all.ratio(&all, 0.95), all.change(Baseline { means: &earlier, width }, 0.95));
+            let _ = (all.share(0.95), crate::growth(&all.series, crate::Goal { range: at_most(0.0), confidence: 0.95, needs_proof: false }));
         }
     }
 }

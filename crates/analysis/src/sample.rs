@@ -2,7 +2,7 @@
 
 use statrs::function::beta::beta_reg;
 
-use crate::estimate::{block_means, coefficient};
+use crate::estimate::long_run_mean;
 
 /// Values further from the box than its height times this factor are outliers.
 const FENCE: f64 = 1.5;
@@ -31,17 +31,6 @@ pub fn percentile(sorted: &[f64], q: f64) -> Option<f64> {
     Some((low * (1.0 - share) + high * share).max(low).min(high))
 }
 
-/// Returns the `q` quantile as checks define it: the value at rank `ceil(q * n)` of a sample in ascending order.
-#[expect(
-    clippy::cast_precision_loss,
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "the rank lies within the slice"
-)]
-pub fn nearest_rank(sorted: &[f64], q: f64) -> Option<f64> {
-    sorted.get(((q * sorted.len() as f64).ceil() as usize).saturating_sub(1)).copied()
-}
-
 /// Ends of the confidence interval of a percentile. An end is absent if the sample is too small for it.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct QuantileInterval {
@@ -65,6 +54,14 @@ pub fn quantile_interval(values: &[f64], sorted: &[f64], q: f64, confidence: f64
     QuantileInterval { low: at(low), high: at(high) }
 }
 
+/// Returns the shares of a distribution at the ends of the interval of its `q` quantile, for a number of `independent` values.
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+pub fn quantile_shares(independent: usize, q: f64, confidence: f64) -> (Option<f64>, Option<f64>) {
+    let (low, high) = ranks(independent, q, (1.0 - confidence) / 2.0, independent);
+    let share = |rank: usize| rank as f64 / independent as f64;
+    (low.map(share), high.map(|rank| share(rank + 1)))
+}
+
 /// Returns the number of independent values that say as much about the share of values above `limit`.
 #[expect(
     clippy::cast_precision_loss,
@@ -74,9 +71,8 @@ pub fn quantile_interval(values: &[f64], sorted: &[f64], q: f64, confidence: f64
 )]
 fn independent_count(values: &[f64], limit: f64) -> usize {
     let above: Vec<f64> = values.iter().map(|value| f64::from(u8::from(*value > limit))).collect();
-    let blocks = block_means(&above);
     let share = above.iter().sum::<f64>() / above.len() as f64;
-    match coefficient(&blocks, &[vec![1.0; blocks.len()]]) {
+    match long_run_mean(&above) {
         Some(mean) if mean.error > 0.0 => {
             let count = share * (1.0 - share) / (mean.error * mean.error);
             (count.round() as usize).clamp(1, values.len())

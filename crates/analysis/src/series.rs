@@ -46,6 +46,16 @@ impl Series {
         Self { limit: limit.max(2), width: width.clamp(1, MAX_WIDTH), buckets: Vec::new() }
     }
 
+    /// Creates a series from buckets of `width` milliseconds, such as those of a record.
+    pub fn of_buckets(limit: usize, width: u64, buckets: impl IntoIterator<Item = Bucket>) -> Self {
+        let mut series = Self::new(limit, width);
+        let width = i64::try_from(series.width).unwrap_or(i64::MAX);
+        for bucket in buckets.into_iter().filter(|it| it.count > 0 && it.min <= it.mean && it.mean <= it.max) {
+            series.add(Bucket { index: series.bucket_index(bucket.index.saturating_mul(width)), ..bucket });
+        }
+        series
+    }
+
     /// Returns the width of each bucket in milliseconds.
     pub const fn width(&self) -> u64 {
         self.width
@@ -75,6 +85,20 @@ impl Series {
             total.merge(bucket);
         }
         Some(total)
+    }
+
+    /// Returns a bucket with the samples that overlap the interval with an index in a series of another `width`.
+    pub(crate) fn during(&self, index: i64, width: u64) -> Option<Bucket> {
+        let span =
+            |index: i64, width: u64| i128::from(index) * i128::from(width)..(i128::from(index) + 1) * i128::from(width);
+        let wanted = span(index, width);
+        let overlaps = |it: &Bucket| {
+            span(it.index, self.width).start < wanted.end && wanted.start < span(it.index, self.width).end
+        };
+        self.buckets.iter().copied().filter(overlaps).reduce(|mut all, bucket| {
+            all.merge(&bucket);
+            all
+        })
     }
 
     /// Adds a sample that was taken `millis` milliseconds after 1970. If the sample isn't finite as an `f32`, ignores it and returns false.

@@ -251,6 +251,17 @@ fn middle_of(index: i64, level: u32) -> f64 {
     (log * index as f64 + std::f64::consts::LN_2 - log.exp().ln_1p()).exp()
 }
 
+impl FromIterator<(f64, u32)> for Sketch {
+    /// Creates a sketch from numbers, each with its count.
+    fn from_iter<T: IntoIterator<Item = (f64, u32)>>(numbers: T) -> Self {
+        let mut sketch = Self::default();
+        for (value, count) in numbers {
+            sketch.record_many(value, count);
+        }
+        sketch
+    }
+}
+
 /// Error for a text that isn't a valid sketch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ParseSketchError(pub(super) &'static str);

@@ -28,6 +28,17 @@ pub enum Verdict {
     Inconclusive,
 }
 
+impl Verdict {
+    /// Returns a number that is higher for a worse verdict.
+    pub const fn severity(self) -> u8 {
+        match self {
+            Self::Passed => 0,
+            Self::Inconclusive => 1,
+            Self::Failed => 2,
+        }
+    }
+}
+
 /// Independent trials that say as much as some cycles.
 #[derive(Clone, Copy)]
 struct Trials {

@@ -1,5 +1,7 @@
 //! Reference values, properties, and examples. `cargo xtask bench verdicts` measures error rates.
 
+mod worst_cases;
+
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use fastrand::Rng;
 use proptest::prelude::*;
@@ -427,6 +429,7 @@ proptest! {
     fn results_do_not_depend_on_the_unit(values in prop::collection::vec((-8_i32..8).prop_map(f64::from), 0..40)) {
         let scaled: Vec<f64> = values.iter().map(|value| value * 4.0 + 1_024.0).collect();
         prop_assert_eq!(change_points(&values, &Search::default()), change_points(&scaled, &Search::default()));
-        prop_assert_eq!(drift(&values).direction, drift(&scaled).direction);
+        let multiplied: Vec<f64> = values.iter().map(|value| value * 1_024.0).collect();
+        prop_assert_eq!(drift(&values).direction, drift(&multiplied).direction);
     }
 }

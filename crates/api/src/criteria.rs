@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::{
     records::RunRef,
     step::{MAX_EXPRESSION_BYTES, schema},
+    unit::Unit,
 };
 
 /// Maximum number of checks per run. A check of `phases.*` counts once for each phase.
@@ -67,6 +68,10 @@ pub struct Check {
     /// Statistic that is compared with the thresholds: `Min`, `Max`, `Mean`, `Sum`, `P50`, `P90`, `P95`, `P99`, `Ratio`, `FailureRate`,
     /// `TransientFailureRate`, `GrowthPerHour`, or `Change` since the baseline.
     pub statistic: Statistic,
+    /// Unit of the samples of an output or a monitor, such as `Milliseconds`, `Mebibytes`, `Percent` (0 to 100) or `Fraction` (0 to 1).
+    /// Defaults to the unit in which the name of the metric ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unit: Option<Unit>,
     /// Smallest allowed value, such as `100`, `2s`, `10Mi` or `5%`. At least one of `min` and `max` is required.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::anything")]
@@ -204,7 +209,8 @@ pub struct Baseline {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub run: Option<String>,
-    /// Number of earlier runs to compare with, from 1 to 20. The operator uses the latest successful runs of the same schedule.
+    /// Number of earlier runs to compare with, from 1 to 20. The operator uses the latest runs of the same schedule that succeeded, or that
+    /// were inconclusive although their changes were within the thresholds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 20))]
     pub last_runs: Option<u8>,

@@ -1,5 +1,7 @@
 //! Formats numbers with their units. Statuses and reports use the same functions, so that they show the same text.
 
+use crate::unit::{Dimension, Unit};
+
 /// Formats a number with about three significant digits.
 pub fn number(value: f64) -> String {
     let magnitude = value.abs();
@@ -73,14 +75,15 @@ pub fn duration(seconds: f64) -> String {
     }
 }
 
-/// Formats a value with its unit: `s` for seconds, `ms` for milliseconds, `B` for bytes, `%` for a share of 1, or an empty string.
+/// Formats a value whose unit has the [`symbol`](Unit::symbol) `unit`.
 pub fn value(value: f64, unit: &str) -> String {
-    match unit {
-        "s" => duration(value),
-        "ms" => duration(value / 1_000.0),
-        "%" => format!("{} %", number(value * 100.0)),
-        "B" => bytes(value),
-        _ => number(value),
+    let unit = Unit::of_symbol(unit);
+    let value = unit.to_base(value);
+    match unit.dimension() {
+        Dimension::Time => duration(value),
+        Dimension::Share => format!("{} %", number(value * 100.0)),
+        Dimension::Size => bytes(value),
+        Dimension::Number => number(value),
     }
 }
 
@@ -99,26 +102,5 @@ pub fn interval(low: Option<f64>, high: Option<f64>, unit: &str) -> String {
         (Some(low), None) => format!("at least {}", value(low, unit)),
         (None, Some(high)) => format!("at most {}", value(high, unit)),
         (None, None) => "too few values".to_owned(),
-    }
-}
-
-/// Returns the unit in which the name of an output or a monitor ends, such as `s` for `activeSeconds` and `lag-seconds`.
-pub fn unit_of(name: &str) -> &'static str {
-    let last_word = name.rfind(|c: char| !c.is_ascii_lowercase()).map_or(name, |start| &name[start..]);
-    match last_word.trim_start_matches(['-', '_', '.']) {
-        "Seconds" | "seconds" => "s",
-        "Milliseconds" | "milliseconds" => "ms",
-        "Bytes" | "bytes" => "B",
-        _ => "",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn output_with_name_of_unit_has_that_unit() {
-        assert_eq!(unit_of("steps.load.outputs.milliseconds"), "ms");
     }
 }

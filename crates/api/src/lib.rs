@@ -33,6 +33,7 @@ pub mod status;
 pub mod step;
 pub mod test_switches;
 pub mod text;
+pub mod unit;
 
 pub use admission::admission;
 pub use condition::{Condition, ConditionStatus};

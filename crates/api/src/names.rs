@@ -352,6 +352,8 @@ pub mod event {
     documented! {
         /// The run has started its first step.
         pub const RUN_STARTED: &str = "RunStarted";
+        /// Only one of a threshold and its metric has a unit, so the threshold can mean something else than intended. The run continues.
+        pub const AMBIGUOUS_THRESHOLD: &str = "AmbiguousThreshold";
         /// A cycle of a run succeeded.
         pub const CYCLE_SUCCEEDED: &str = "CycleSucceeded";
         /// A cycle of a run failed. The message has the reason.

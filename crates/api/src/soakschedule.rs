@@ -285,7 +285,7 @@ impl SoakSchedule {
 /// Group of a schedule's finished runs. Each group has its own limit, so that other runs don't displace the baseline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum History {
-    /// Runs that have succeeded, or have started a baseline.
+    /// Runs that have succeeded, or have started or joined a baseline.
     Successful,
     /// Successful dry runs. They have measured nothing.
     DryRuns,
@@ -294,9 +294,10 @@ pub enum History {
 }
 
 impl History {
-    /// Returns the group of a run with this run phase and reason.
-    pub fn of(phase: RunPhase, reason: &str) -> Self {
+    /// Returns the group of a run with this run phase, reason and `status.joinsBaseline`.
+    pub fn of(phase: RunPhase, reason: &str, joins_baseline: bool) -> Self {
         match (phase, reason) {
+            (RunPhase::Inconclusive, _) if joins_baseline => Self::Successful,
             (RunPhase::Succeeded, reason::DRY_RUN_SUCCEEDED) => Self::DryRuns,
             (RunPhase::Succeeded, _) | (RunPhase::Inconclusive, reason::NO_BASELINE) => Self::Successful,
             _ => Self::Failed,

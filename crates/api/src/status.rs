@@ -18,7 +18,7 @@ mod notification;
 mod section;
 mod stored;
 
-pub use check::{BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, ProvisionalSamples};
+pub use check::{BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, Origin, ProvisionalSamples};
 pub use cluster::{ClusterStatus, MutexStatus, is_same_cluster};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};

@@ -238,6 +238,9 @@ fn advance_once(plan: &Plan, status: &mut SoakRunStatus, context: &mut Context<'
         }
         status.started_at = Some(context.now);
         context.emit_event(ObjectEventType::Normal, event::RUN_STARTED, "Run started");
+        for warning in plan.criteria.warnings() {
+            context.emit_event(ObjectEventType::Warning, event::AMBIGUOUS_THRESHOLD, warning.to_string());
+        }
     }
     if status.termination.is_none() && !status.setup_completed {
         if plan.setup.is_some() {

@@ -1,14 +1,13 @@
 //! Adds a finished section to the totals of the run: counters, metrics and recent cycles.
 
+use std::collections::BTreeMap;
+
 use super::{Context, checks, clusters, faults, hold, monitor, verdict};
 use soak_analysis::Sketch;
 use soak_api::{
-    names::{event, reason},
-    status::{
-        CycleSummary, MAX_METRICS, Metric, Outcome, OutputValue, PhaseStatus, RECENT_CYCLES, SectionKind,
-        SectionStatus, SoakRunStatus, StepStatus,
-    },
-    step::InjectStep,
+    names::event,
+    records::{CycleRecord, Environment, Measurement, RunRef},
+    status::{CycleSummary, MAX_METRICS, Metric, Outcome, RECENT_CYCLES, SectionKind, SectionStatus, SoakRunStatus},
     text,
 };
 use soak_plan::{Effect, ObjectEventType, Plan, classify::is_infrastructure};
@@ -88,9 +87,10 @@ fn add_cycle(
     });
     // The intervals take too long to compute them in each decision.
     status.success_rate = verdict::format_success_rate(plan, status);
-    record_metrics(section, status);
+    let measurements = measure(section);
+    measurements.iter().filter(|it| !it.values.is_empty()).for_each(|it| record_metric(status, it));
     faults::count_tested(plan, section, status);
-    checks::add_cycle(plan, section, status, context);
+    checks::add_cycle(plan, section, &measurements, status, context);
     clusters::swap_roles(plan, outcome, status, context);
     apply_retention(plan, section.cycle, outcome, status, context);
     status.next_cycle_at = Some(finished + plan.cooldown.as_chrono());
@@ -103,66 +103,21 @@ fn add_cycle(
     }
 }
 
-/// Adds the durations of successful cycles and phases, and the numeric outputs of finished steps.
-fn record_metrics(section: &SectionStatus, status: &mut SoakRunStatus) {
-    // Later runs compare their checks with these metrics, and checks ignore an unaffected system.
-    let had_effect = section.failure.as_ref().is_none_or(|failure| failure.reason != reason::NO_EFFECT);
-    if let Some(seconds) = cycle_seconds(section).filter(|_| section.phases.iter().all(|it| !it.had_outage)) {
-        record_metric(status, "cycle", seconds);
-    }
-    for phase in &section.phases {
-        if let Some(seconds) = phase_seconds(phase).filter(|_| had_effect && !phase.had_outage) {
-            record_metric(status, &format!("phases.{}", phase.name), seconds);
-        }
-    }
-    let steps = section.phases.iter().flat_map(|phase| &phase.steps).filter(|step| step.state.has_run());
-    for step in steps.filter(|step| had_effect || step.outputs.contains_key("injectedAt")) {
-        for (name, value) in
-            step.outputs.iter().filter_map(|(name, value)| OutputValue::as_number(value).map(|value| (name, value)))
-        {
-            record_metric(status, &format!("steps.{}.outputs.{name}", step.name), value);
-        }
-        if let Some(seconds) = seconds_since_fault(step).filter(|_| step.reason == reason::NOT_RECOVERED) {
-            record_metric(status, &format!("steps.{}.outputs.{}", step.name, InjectStep::TIME_TO_RECOVER), seconds);
-        }
-    }
+/// Returns the measurements of a finished cycle. They come from its record, so that reports have the same ones.
+fn measure(cycle: &SectionStatus) -> Vec<Measurement> {
+    CycleRecord::from_status(&RunRef::default(), cycle, &BTreeMap::new(), &Environment::default()).measurements()
 }
 
-/// Returns the time from the start of a step's fault until the end of the step.
-pub(super) fn seconds_since_fault(step: &StepStatus) -> Option<f64> {
-    Some((step.finished_at? - step.outputs.get("injectedAt")?.as_time()?).as_seconds_f64())
-}
-
-/// Returns the duration of a successful cycle that no suspension has delayed.
-pub(super) fn cycle_seconds(cycle: &SectionStatus) -> Option<f64> {
-    let finished = cycle.finished_at.filter(|_| cycle.outcome == Some(Outcome::Succeeded))?;
-    cycle.phases.iter().all(|phase| !phase.was_suspended).then(|| seconds(finished - cycle.started_at))
-}
-
-/// Returns the duration of a successful phase that no suspension has delayed. A phase whose condition is false has no duration.
-pub(super) fn phase_seconds(phase: &PhaseStatus) -> Option<f64> {
-    let has_run = phase.steps.iter().any(|step| step.state.has_run());
-    let finished = phase.finished_at.filter(|_| has_run && phase.outcome == Some(Outcome::Succeeded))?;
-    (!phase.was_suspended).then(|| seconds(finished - phase.first_started_at))
-}
-
-fn seconds(span: chrono::TimeDelta) -> f64 {
-    span.as_seconds_f64().max(0.0)
-}
-
-fn record_metric(status: &mut SoakRunStatus, name: &str, value: f64) {
-    let metric = match status.metrics.iter_mut().position(|metric| metric.name == name) {
+fn record_metric(status: &mut SoakRunStatus, Measurement { metric: name, values, .. }: &Measurement) {
+    let name = text::cut(name, 160);
+    let metric = match status.metrics.iter().position(|metric| metric.name == name) {
         Some(index) => &mut status.metrics[index],
-        None if status.metrics.len() < MAX_METRICS => {
-            status.metrics.push(Metric { name: text::cut(name, 160), sketch: Sketch::default().to_string() });
-            let last = status.metrics.len() - 1;
-            &mut status.metrics[last]
-        }
+        None if status.metrics.len() < MAX_METRICS => status.metrics.push_mut(Metric { name, sketch: String::new() }),
         None => return,
     };
     // A sketch that can't be parsed starts again. The records of the cycles still have all values.
     let mut sketch: Sketch = metric.sketch.parse().unwrap_or_default();
-    sketch.record(value);
+    sketch.merge(&values.iter().copied().collect());
     metric.sketch = sketch.to_string();
 }
 

@@ -74,6 +74,9 @@ pub(super) fn evaluate(plan: &Plan, status: &SoakRunStatus) -> (&'static str, St
         Some(gap) => (reason, format!("{message}; {}", gap.message)),
         None => (reason, message),
     };
+    let message = monitor::without_samples(plan, status).iter().take(5).fold(message, |message, name| {
+        format!("{message}; warning: monitor {name} had no sample, so check its query or selector")
+    });
     let message = match (status.cycles_without_overlap, status.cycles.completed) {
         (0, _) => message,
         (missed, all) => format!("{message}; in {missed} of {all} cycles, a fault overlapped no step (NoOverlap)"),

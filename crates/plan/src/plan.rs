@@ -8,6 +8,7 @@ mod injections;
 mod notifications;
 mod references;
 mod step;
+mod thresholds;
 
 use std::collections::BTreeMap;
 
@@ -30,7 +31,7 @@ use soak_api::{
     step::{Action, StartBehavior},
 };
 
-pub use checks::{AcceptedPlan, CheckPlan, MetricSource};
+pub use checks::{AcceptedPlan, CheckPlan, MetricPlan, MetricSource};
 pub use clusters::{ClusterPlan, ClusterPlans};
 pub use criteria::{CoveragePlan, CriteriaPlan};
 pub use for_each::StepItem;

@@ -202,6 +202,7 @@ fn steps(record: &mut CycleRecord) -> impl Iterator<Item = &mut StepRecord> {
 fn forget_samples(monitor: &mut MonitorRecord) {
     monitor.buckets.clear();
     monitor.pods.clear();
+    monitor.series.clear();
 }
 
 fn forget_objects(snapshot: &mut Snapshot) {

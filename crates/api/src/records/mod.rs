@@ -5,6 +5,7 @@
 mod bound;
 mod from_status;
 mod index;
+mod measurements;
 mod monitor;
 mod provenance;
 mod record;
@@ -19,6 +20,7 @@ mod text_tests;
 
 pub use from_status::LogTail;
 pub use index::{Index, IndexSchema, IndexedFile};
+pub use measurements::Measurement;
 pub use monitor::{AlertRecord, BucketRecord, MonitorRecord, SeriesRecord};
 pub use provenance::{CrdVersion, ObjectState, Provenance, Snapshot, SnapshotTrigger};
 pub use record::{

@@ -1,5 +1,7 @@
 //! Alerts and samples of monitors in records.
 
+use std::collections::BTreeMap;
+
 use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -69,7 +71,7 @@ impl AlertRecord {
 /// Samples of a time interval: start in milliseconds since 1970, number of samples, minimum, mean and maximum.
 pub type BucketRecord = (i64, u32, f32, f32, f32);
 
-/// Samples of one resource of a pod.
+/// Samples of one resource of a pod, or of one time series.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SeriesRecord {
@@ -99,4 +101,7 @@ pub struct MonitorRecord {
     /// Samples of each pod of a `podUsage` monitor.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pods: Vec<PodUsage<SeriesRecord>>,
+    /// Samples of single time series or objects, by their names. Set for `promql` monitors and for monitors whose growth is checked.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub series: BTreeMap<String, SeriesRecord>,
 }

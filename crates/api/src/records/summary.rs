@@ -44,7 +44,7 @@ pub struct SuccessRate {
     pub confidence: f64,
 }
 
-/// Statistics of a duration in seconds, or of a numeric output.
+/// Statistics of a duration in seconds, or of an output that is a number, a boolean or a histogram.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MetricSummary {

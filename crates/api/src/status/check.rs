@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Outcome;
+use super::{Outcome, RunPhase, SoakRunStatus};
 use crate::criteria::Statistic;
 
 /// Outcome of a check or a coverage condition, with its explanation.
@@ -61,9 +61,22 @@ pub struct Evidence {
     /// Mean of the samples, which later runs use as their baseline. Only set for the statistic `Change`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mean: Option<f64>,
+    /// Name and mean of the run that started the baseline. Later runs pass it on, so that a slow creep stays visible. Only set for the
+    /// statistic `Change`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
     /// Whether the check has succeeded only because of an accepted regression.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub accepted: bool,
+}
+
+/// First run of a baseline.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Origin {
+    /// Name of the run.
+    pub run: String,
+    /// Mean of the metric in the run.
+    pub mean: f64,
 }
 
 /// Measurements of the earlier runs with which a run is compared.
@@ -74,6 +87,12 @@ pub struct BaselineData {
     pub runs: Vec<String>,
     /// Mean and number of samples in each run, by metric.
     pub means: BTreeMap<String, Vec<(f64, u64)>>,
+    /// Largest distance between two samples of a run, by metric. Summaries have none for monitors.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub widths: BTreeMap<String, f64>,
+    /// First run of the baseline, by metric.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub origins: BTreeMap<String, Origin>,
     /// Reason why the newest of the rejected runs can't be used.
     pub rejection: Option<String>,
     /// Whether the mean of a run excludes an accepted regression.
@@ -111,4 +130,18 @@ pub struct ChecksState {
     pub baseline: BaselineData,
     /// Latest results.
     pub results: Vec<CheckResult>,
+}
+
+impl SoakRunStatus {
+    /// Returns whether the run is inconclusive, but joins the baseline because all of its changes are within their thresholds. A baseline
+    /// of only successful runs would stay small and too fast.
+    pub fn joins_baseline(&self) -> bool {
+        let all = self.check_results().iter().map(|it| &it.evidence);
+        let mut changes = all.filter(|it| it.statistic == Some(Statistic::Change)).peekable();
+        let is_within = |it: &Evidence| {
+            let meets = |value: f64| it.min.is_none_or(|min| min <= value) && it.max.is_none_or(|max| value <= max);
+            it.mean.is_some() && it.value.is_some_and(meets)
+        };
+        self.phase == RunPhase::Inconclusive && changes.peek().is_some() && changes.all(is_within)
+    }
 }

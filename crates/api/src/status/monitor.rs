@@ -108,6 +108,9 @@ pub struct MonitorStatus {
     /// Samples since the start of the run, reduced to a limited number and encoded as a string.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub series: String,
+    /// Whether the monitor has had a sample. `series` lacks those of the latest time interval.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_samples: bool,
     /// Time of the last sample in `series`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub series_end: Option<DateTime<Utc>>,
@@ -117,7 +120,7 @@ pub struct MonitorStatus {
     /// End time of the latest condition that was checked for a missed alert.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alerted_until: Option<DateTime<Utc>>,
-    /// Samples of each pod of a `podUsage` monitor, encoded like `series`.
+    /// Samples of each pod of a `podUsage` monitor, or of each subject of another monitor, encoded like `series`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pods: Vec<PodUsage<String>>,
 }

@@ -94,6 +94,9 @@ struct StoredStatus {
     /// Results of `spec.criteria.checks` and `spec.criteria.coverage`. They are updated after each cycle.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     checks: Vec<CheckStatus>,
+    /// Whether the run is inconclusive, but later runs with `baseline.lastRuns` use it, because its changes are within their thresholds.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    joins_baseline: bool,
     /// Current cluster of each role.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     roles: BTreeMap<String, String>,
@@ -260,6 +263,7 @@ impl StoredStatus {
             cycles: cycles.clone(),
             success_rate: status.success_rate.clone(),
             checks: status.check_results().iter().map(|result| result.status.clone()).collect(),
+            joins_baseline: status.joins_baseline(),
             roles: roles.clone(),
             role_swaps: status.role_swaps,
             clusters: status.clusters.iter().map(ClusterHealth::of).collect(),

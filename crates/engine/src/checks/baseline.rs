@@ -6,16 +6,16 @@ use soak_api::{
     SoakRun,
     criteria::{Difference, Statistic},
     names::reason,
-    records::{Environment, SummaryRecord},
+    records::{Environment, Measurement, SummaryRecord},
     soakschedule::History,
-    status::{BaselineData, SoakRunStatus, is_same_cluster},
+    status::{BaselineData, Origin, SoakRunStatus, is_same_cluster},
     text,
 };
 use soak_plan::Plan;
 
 /// Returns whether `baseline.lastRuns` selects a run. The first run of a schedule can't succeed, because it has no baseline itself.
 pub fn is_candidate(status: &SoakRunStatus) -> bool {
-    History::of(status.phase, &status.reason) == History::Successful
+    History::of(status.phase, &status.reason, status.joins_baseline()) == History::Successful
 }
 
 /// Returns whether an unfinished run can still start the baseline. A run that overlaps it must not start another one. Among runs that are
@@ -57,7 +57,9 @@ pub fn add(
     let compared = plan.criteria.checks.iter().filter(|check| check.statistic == Statistic::Change);
     for metric in compared.map(|check| &check.metric.name).collect::<BTreeSet<_>>() {
         let checked = earlier.checks.iter().map(|it| &it.evidence).filter(|it| it.metric == *metric);
-        let summarized = earlier.metrics.iter().filter(|it| it.name == *metric).map(|it| (it.mean, it.count));
+        let summary = earlier.metrics.iter().find(|it| it.name == *metric && it.max < Measurement::UNBOUNDED);
+        let summarized = summary.map(|it| (it.mean, it.count));
+        let origin = checked.clone().find_map(|it| it.origin.as_ref());
         let mut accepted = checked.clone().filter(|it| it.accepted && it.statistic == Some(Statistic::Change));
         // An accepted regression must not become the baseline, so such a run supplies the mean with which it was compared.
         let change = accepted.find_map(|it| it.value).filter(|_| uses_last_runs).unwrap_or(0.0);
@@ -66,6 +68,14 @@ pub fn add(
         let mut means = means.map(|(mean, count)| (mean / (1.0 + change * mean.signum()), count));
         if let Some(mean) = means.find(|(mean, _)| mean.is_finite()) {
             data.means.entry(metric.clone()).or_default().push(mean);
+            if let Some(width) = summary.map(|it| it.max - it.min).filter(|width| width.is_finite()) {
+                data.widths.entry(metric.clone()).and_modify(|widest| *widest = widest.max(width)).or_insert(width);
+            }
+            // The oldest run is added last.
+            if uses_last_runs {
+                let (run, mean) = origin.map_or((&name, mean.0), |it| (&it.run, it.mean));
+                data.origins.insert(metric.clone(), Origin { run: text::cut(run, text::MESSAGE), mean });
+            }
         } else if !uses_last_runs {
             return Err(format!("run {name} has not measured {metric}"));
         }

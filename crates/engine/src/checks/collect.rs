@@ -2,17 +2,18 @@
 
 use chrono::{DateTime, Utc};
 
-use crate::{faults, totals};
 use soak_analysis::{Range, Samples, Series, Sketch};
 use soak_api::{
     criteria::Statistic,
     names::reason,
-    status::{ChecksState, Outcome, OutputValue, SectionStatus, StepState, StepStatus},
+    records::Measurement,
+    status::{ChecksState, Outcome, SectionStatus, StepState, StepStatus},
     step::InjectStep,
+    unit::Dimension,
 };
 use soak_plan::{
     Observations,
-    plan::{CheckPlan, MetricSource},
+    plan::{CheckPlan, MetricPlan, MetricSource},
 };
 
 /// Samples of a check.
@@ -61,37 +62,29 @@ impl CheckSamples {
     }
 
     /// Adds the values that a cycle has measured.
-    pub(super) fn add_cycle(&mut self, check: &CheckPlan, cycle: &SectionStatus) {
-        // The values of an unaffected system would hide those under the fault.
+    pub(super) fn add_cycle(&mut self, check: &CheckPlan, cycle: &SectionStatus, measurements: &[Measurement]) {
+        // Such a cycle has no measurements, so none are missing.
         if cycle.failure.as_ref().is_some_and(|failure| failure.reason == reason::NO_EFFECT) {
             return;
         }
         let at = cycle.started_at.timestamp_millis();
-        let had_outage = check.per.iter().chain([&check.metric]).any(|it| includes_outage(&it.source, cycle));
-        let divisors = check.per.as_ref().map(|per| read(&per.source, check.statistic, cycle));
-        match (read(&check.metric.source, check.statistic, cycle), divisors) {
-            (None, _) | (_, Some(None)) => self.problems.record(at, &Sketch::of(1.0)),
-            (Some(values), None) => {
-                let (values, mut unmeasured) = if had_outage {
-                    (Sketch::default(), values)
-                } else {
-                    (values, read_unmeasured_recoveries(&check.metric.source, cycle))
-                };
-                if !unmeasured.is_empty() || self.worst_case.is_some() {
-                    unmeasured.merge(&values);
-                    self.worst_case.get_or_insert_with(|| self.values.clone()).record(at, &unmeasured);
+        let read = |metric| read(metric, check.statistic, cycle, measurements);
+        match (read(&check.metric), check.per.as_ref().map(|per| (per.unit, read(per)))) {
+            (None, _) | (_, Some((_, None))) => self.problems.record(at, &Sketch::of(1.0)),
+            (Some((values, mut bounds)), None) => {
+                if !bounds.is_empty() || self.worst_case.is_some() {
+                    bounds.merge(&values);
+                    self.worst_case.get_or_insert_with(|| self.values.clone()).record(at, &bounds);
                 }
                 self.values.record(at, &values);
             }
             // A cycle with only one of the two values would distort the ratio.
-            (Some(values), Some(Some(divisors))) if had_outage || values.is_empty() || divisors.is_empty() => {}
-            (Some(values), Some(Some(divisors))) => {
-                let factor = match (check.metric.unit, check.per.as_ref().map(|per| per.unit)) {
-                    ("s", Some("ms")) => 1_000.0,
-                    ("ms", Some("s")) => 0.001,
-                    _ => 1.0,
-                };
-                self.values.record(at, &Sketch::of(values.sum() * factor));
+            (Some((values, _)), Some((_, Some((divisors, _))))) if values.is_empty() || divisors.is_empty() => {}
+            (Some((values, _)), Some((per, Some((divisors, _))))) => {
+                let unit = check.metric.unit;
+                let is_convertible = unit.dimension() == per.dimension() && unit.dimension() != Dimension::Number;
+                let dividend = if is_convertible { per.express(unit.to_base(values.sum())) } else { values.sum() };
+                self.values.record(at, &Sketch::of(dividend));
                 self.divisors.record(at, &Sketch::of(divisors.sum()));
             }
         }
@@ -128,99 +121,47 @@ impl CheckSamples {
     }
 }
 
-/// Returns the values of a metric in a cycle, or `None` if an output is unusable.
-fn read(source: &MetricSource, statistic: Statistic, cycle: &SectionStatus) -> Option<Sketch> {
-    let value = match source {
-        MetricSource::Outcomes => cycle.outcome.filter(|outcome| *outcome != Outcome::Inconclusive).map(|_| {
-            f64::from(cycle.failure.as_ref().is_some_and(|it| it.transient || statistic == Statistic::FailureRate))
-        }),
-        MetricSource::Cycle => totals::cycle_seconds(cycle),
-        MetricSource::Phase(name) => cycle.phases.iter().find(|it| it.name == *name).and_then(totals::phase_seconds),
-        MetricSource::Output { step, name } => {
-            // Steps of different phases can have the same name.
-            let steps = cycle.phases.iter().flat_map(|phase| &phase.steps);
-            let mut all = Sketch::default();
-            for step in steps.filter(|it| it.name == *step && it.state.has_run()) {
-                match step.outputs.get(name) {
-                    Some(output) => all.merge(&read_output(output, statistic)?),
-                    // A background step also succeeds if it was killed before it wrote its outputs.
-                    None if step.state == StepState::Succeeded && step.exit_code.is_some_and(|code| code != 0) => {
-                        return None;
-                    }
-                    // The slowest recoveries must not drop out of the samples.
-                    None if name == InjectStep::TIME_TO_RECOVER => all.merge(&read_missing_recovery(step)?),
-                    // Nothing else counts a tolerated failure, so the check would see only the good samples.
-                    None if step.state == StepState::Failed && cycle.outcome == Some(Outcome::Succeeded) => {
-                        return None;
-                    }
-                    None => {}
-                }
-            }
-            return Some(all);
+/// Returns the values of a metric in a cycle, and upper bounds for those that were not measured. Returns `None` if an output is unusable.
+fn read(
+    metric: &MetricPlan,
+    statistic: Statistic,
+    cycle: &SectionStatus,
+    measurements: &[Measurement],
+) -> Option<(Sketch, Sketch)> {
+    match &metric.source {
+        MetricSource::Outcomes if cycle.outcome.is_some_and(|outcome| outcome != Outcome::Inconclusive) => {
+            let has_failed =
+                cycle.failure.as_ref().is_some_and(|it| it.transient || statistic == Statistic::FailureRate);
+            return Some((Sketch::of(has_failed.into()), Sketch::default()));
         }
-        MetricSource::Monitor(_) | MetricSource::Usage { .. } => None,
-    };
-    Some(value.map(Sketch::of).unwrap_or_default())
+        MetricSource::Output { step, name } if is_missing(step, name, cycle) => return None,
+        _ => {}
+    }
+    let Some(found) = measurements.iter().find(|it| it.metric == metric.name) else { return Some(<_>::default()) };
+    let uses_ranks = statistic.quantile().is_some() || statistic == Statistic::Max;
+    let is_unbounded = found.values.iter().any(|(value, _)| value.abs() >= Measurement::UNBOUNDED);
+    let bounds = found.upper_bounds.iter().map(|bound| (*bound, 1));
+    (!found.is_invalid && (uses_ranks || !is_unbounded))
+        .then(|| (found.values.iter().copied().collect(), bounds.collect()))
 }
 
-/// Returns whether a metric is a duration that includes an outage of the operator.
-fn includes_outage(source: &MetricSource, cycle: &SectionStatus) -> bool {
-    cycle.phases.iter().filter(|phase| phase.had_outage).any(|phase| match source {
-        MetricSource::Cycle => true,
-        MetricSource::Phase(name) => phase.name == *name,
+/// Returns whether a step lacks an output, so that a check would see only the good samples.
+fn is_missing(step: &str, output: &str, cycle: &SectionStatus) -> bool {
+    // Steps of different phases can have the same name, and only one of them needs to have the output.
+    let steps = cycle.phases.iter().flat_map(|phase| &phase.steps).filter(|it| it.name == step && it.state.has_run());
+    let is_returned = steps.clone().any(|it| it.outputs.contains_key(output));
+    let is_lost = |step: &StepStatus| match step.state {
+        // The measurements have a bound for an unknown recovery, unless the phase ended first.
+        _ if output == InjectStep::TIME_TO_RECOVER => {
+            step.state == StepState::Succeeded
+                && step.stop_requested_at.is_some()
+                && step.outputs.contains_key("injectedAt")
+        }
+        // A background step also succeeds if it was killed before it wrote its outputs.
+        StepState::Succeeded => !is_returned || step.exit_code.is_some_and(|code| code != 0),
+        // Nothing else counts a tolerated failure.
+        StepState::Failed => cycle.outcome == Some(Outcome::Succeeded),
         _ => false,
-    })
-}
-
-/// Returns how long an injection waited for a recovery that did not happen. Returns `None` if the phase of the step ended first.
-fn read_missing_recovery(step: &StepStatus) -> Option<Sketch> {
-    match totals::seconds_since_fault(step) {
-        Some(seconds) if step.reason == reason::NOT_RECOVERED => Some(Sketch::of(seconds)),
-        Some(_) if step.state == StepState::Succeeded && step.stop_requested_at.is_some() => None,
-        _ => Some(Sketch::default()),
-    }
-}
-
-/// Returns the longest possible time of each recovery that the operator could not measure, for example because it was down.
-fn read_unmeasured_recoveries(source: &MetricSource, cycle: &SectionStatus) -> Sketch {
-    let mut all = Sketch::default();
-    if let MetricSource::Output { step, name } = source
-        && name == InjectStep::TIME_TO_RECOVER
-    {
-        let is_unmeasured = |it: &&StepStatus| {
-            it.name == *step
-                && it.state == StepState::Succeeded
-                && !faults::had_no_effect(it)
-                && !it.outputs.contains_key(name)
-        };
-        let steps = cycle.phases.iter().flat_map(|phase| &phase.steps).filter(is_unmeasured);
-        steps.filter_map(totals::seconds_since_fault).for_each(|seconds| all.merge(&Sketch::of(seconds)));
-    }
-    all
-}
-
-/// Returns the values of an output: a number, a boolean, or a histogram such as `0.1:950,0.5:48,2:2`.
-fn read_output(output: &OutputValue, statistic: Statistic) -> Option<Sketch> {
-    match output {
-        OutputValue::Bool(value) => Some(Sketch::of(f64::from(*value))),
-        OutputValue::Text(histogram) => read_histogram(histogram, statistic),
-        number => number.as_number().map(Sketch::of),
-    }
-}
-
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the count is in the range of the type")]
-fn read_histogram(histogram: &str, statistic: Statistic) -> Option<Sketch> {
-    let mut all = Sketch::default();
-    for bucket in histogram.trim().split_terminator(',') {
-        let (value, count) = bucket.split_once(':').unwrap_or((bucket, "1"));
-        let (mut value, count): (f64, f64) = (value.trim().parse().ok()?, count.trim().parse().ok()?);
-        // The last bucket can be `+Inf`. Its values have a rank, but no mean.
-        if statistic.quantile().is_some() || statistic == Statistic::Max {
-            value = value.clamp(f32::MIN.into(), f32::MAX.into());
-        }
-        if count != 0.0 && !(count > 0.0 && count <= u32::MAX.into() && all.record_many(value, count.round() as u32)) {
-            return None;
-        }
-    }
-    Some(all)
+    };
+    steps.filter(|it| !it.outputs.contains_key(output)).any(is_lost)
 }

@@ -2,23 +2,25 @@
 
 use chrono::SubsecRound;
 
-use super::{collect::CheckSamples, counts_restarts};
+use super::{collect::CheckSamples, counts_restarts, growth};
 use crate::{Context, monitor, verdict::DEFAULT_CONFIDENCE};
-use soak_analysis::{Measurement, Range, Samples, Series, Verdict, growth};
+use soak_analysis::{Baseline, Goal, Measurement, Range, Samples, Verdict};
 use soak_api::{
     criteria::Statistic,
     format,
-    status::{CheckResult, CheckStatus, ChecksState, Evidence, Outcome, PodUsage, SoakRunStatus},
+    status::{CheckResult, CheckStatus, ChecksState, Evidence, Origin, Outcome, SoakRunStatus},
     step::InjectStep,
 };
 use soak_plan::{
     Plan,
-    monitor::{MAX_PODS, MonitorPlan, RESTARTS, Source},
+    monitor::{MAX_PODS, MonitorPlan, PodSeries, RESTARTS, Source},
     plan::{AcceptedPlan, CheckPlan, MetricSource},
 };
 
 /// Relative error that sums of floating-point numbers can have.
 const ROUNDING: f64 = 1e-12;
+/// Highest number of cycles that a message recommends.
+const MAX_USEFUL_CYCLES: f64 = 100_000.0;
 
 /// Returns the result of a check.
 pub(super) fn evaluate(
@@ -54,6 +56,9 @@ pub(super) fn evaluate(
         };
         result.status.message.push_str(&note);
     }
+    if let Some(warning) = &check.warning {
+        result.status.message.extend(["; warning: ", &warning.problem]);
+    }
     result
 }
 
@@ -63,13 +68,28 @@ fn divide_risk(confidence: f64, intervals: usize) -> f64 {
     1.0 - (1.0 - confidence) / intervals.max(1) as f64
 }
 
+/// Widens a range, so that the sum of 0.1, 0.1 and 0.1 doesn't exceed 0.3.
+fn with_rounding(Range { min, max }: Range) -> Range {
+    Range { min: min - min.abs() * ROUNDING, max: max + max.abs() * ROUNDING }
+}
+
 /// Statistic of a check.
-struct Measured {
-    measurement: Measurement,
+pub(super) struct Measured {
+    pub(super) measurement: Measurement,
+    /// Verdict, if it doesn't follow from the measurement alone.
+    pub(super) verdict: Option<Verdict>,
     /// Part of the message that names the pod or the baseline.
-    subject: String,
+    pub(super) subject: String,
+    /// End of the message.
+    pub(super) remark: String,
     /// Number of samples, if the statistic uses only those of one pod.
-    samples: Option<u64>,
+    pub(super) samples: Option<u64>,
+}
+
+impl From<Measurement> for Measured {
+    fn from(measurement: Measurement) -> Self {
+        Self { measurement, verdict: None, subject: String::new(), remark: String::new(), samples: None }
+    }
 }
 
 /// Inputs of one check.
@@ -95,11 +115,11 @@ impl Evaluation<'_> {
         let measured = self.measure(values, range).filter(|_| count >= *min_samples);
         let unmeasured = self.describe_unmeasured().unwrap_or_default();
         let (outcome, message) = match &measured {
-            Some(Measured { measurement, subject, samples }) => {
-                let (outcome, note) = self.decide(measurement, range);
+            Some(measured @ Measured { measurement, subject, remark, samples, .. }) => {
+                let (outcome, note) = self.decide(measured, range);
                 count = samples.unwrap_or(count);
                 let (value, required) = (self.describe_value(measurement, count), self.describe_range(range));
-                (outcome, format!("{}{subject} {verb} {value}; must be {required}{note}", self.title()))
+                (outcome, format!("{}{subject} {verb} {value}; must be {required}{note}{remark}", self.title()))
             }
             None => (
                 Outcome::Inconclusive,
@@ -119,6 +139,7 @@ impl Evaluation<'_> {
             max: finite(range.max),
             samples: count,
             mean: is_baseline.then(|| finite(values.mean(self.confidence)?.value)).flatten(),
+            origin: self.state.baseline.origins.get(&metric.name).filter(|_| is_baseline).cloned(),
             accepted: false,
         };
         CheckResult { status: CheckStatus { name: name.clone(), outcome, message }, evidence }
@@ -138,21 +159,47 @@ impl Evaluation<'_> {
             Statistic::Ratio => values.ratio(divisors, confidence)?,
             Statistic::FailureRate if self.monitor.is_some() => problems.share(confidence)?,
             Statistic::FailureRate | Statistic::TransientFailureRate => values.share(confidence)?,
-            Statistic::GrowthPerHour => match &self.check.metric.source {
-                MetricSource::Usage { resource, .. } => return self.measure_worst_pod(resource, range),
-                _ => growth(&values.series, range, confidence)?,
-            },
-            Statistic::Change => {
-                let earlier = self.state.baseline.means.get(&self.check.metric.name)?;
-                let note = if self.state.baseline.omits_regression { " (without accepted regressions)" } else { "" };
-                let subject = match &self.state.baseline.runs[..] {
-                    [run] => format!(" since run {run}{note}"),
-                    _ => format!(" since {} earlier runs{note}", earlier.len()),
-                };
-                return Some(Measured { measurement: values.change(earlier, confidence)?, subject, samples: None });
+            Statistic::GrowthPerHour => {
+                let goal = Goal { range: with_rounding(range), confidence, needs_proof: self.needs_proof };
+                let subjects = self.monitor.map(|monitor| {
+                    let (_, mut subjects) = monitor::samples(monitor, self.status, &self.context.observations.monitors);
+                    if let (MetricSource::Monitor(_), Some((start, _))) = (&self.check.metric.source, self.state.period)
+                    {
+                        subjects.discard_before(start.timestamp_millis());
+                    }
+                    subjects
+                });
+                return growth::measure(
+                    self.check,
+                    &values.series,
+                    subjects.as_ref().map_or(&[], PodSeries::pods),
+                    goal,
+                );
             }
+            Statistic::Change => return self.measure_change(values, range),
         };
-        Some(Measured { measurement, subject: String::new(), samples: None })
+        Some(measurement.into())
+    }
+
+    fn measure_change(&self, values: &Samples, range: Range) -> Option<Measured> {
+        let (baseline, metric) = (&self.state.baseline, &self.check.metric.name);
+        let means = baseline.means.get(metric)?;
+        let measurement =
+            values.change(Baseline { means, width: baseline.widths.get(metric).copied() }, self.confidence)?;
+        let note = if baseline.omits_regression { " (without accepted regressions)" } else { "" };
+        let subject = match &baseline.runs[..] {
+            [run] => format!(" since run {run}{note}"),
+            _ => format!(" since {} earlier runs{note}", means.len()),
+        };
+        // Each run can stay within the thresholds while the baseline follows a creep.
+        let is_within = |change: f64| (range.min..=range.max).contains(&change);
+        let mean = values.mean(self.confidence)?.value;
+        let creep = baseline.origins.get(metric).and_then(|Origin { run, mean: first }| {
+            let change = Some((mean - first) / first.abs()).filter(|it| it.is_finite() && !is_within(*it))?;
+            Some(format!("; since run {run}, which started the baseline, the change is {}", format::value(change, "%")))
+        });
+        let remark = creep.filter(|_| is_within(measurement.value)).unwrap_or_default();
+        Some(Measured { subject, remark, ..measurement.into() })
     }
 
     /// Returns the highest number of restarts that a pod has had since its first sample. All restarts count if the pod was created
@@ -168,46 +215,41 @@ impl Evaluation<'_> {
         restarts.max_by(f64::total_cmp)
     }
 
-    /// Returns the growth of the pod with the worst outcome. The mean of several pods would hide the leak of one.
-    fn measure_worst_pod(&self, resource: &str, range: Range) -> Option<Measured> {
-        let (_, pods) = monitor::samples(self.monitor?, self.status, &self.context.observations.monitors);
-        let confidence = divide_risk(self.confidence, pods.pods().len());
-        let measure = |pod: &PodUsage<Series>| growth(pod.series.get(resource)?, range, confidence);
-        let all: Vec<_> = pods.pods().iter().filter_map(|pod| Some((measure(pod)?, pod))).collect();
-        let ignored = match pods.pods().len() - all.len() {
-            0 => String::new(),
-            count => format!(" ({count} of {} pods had too few samples)", pods.pods().len()),
-        };
-        let rank = |it: &Measurement| {
-            let verdict = it.compare(range, self.needs_proof);
-            (verdict == Verdict::Failed, verdict == Verdict::Inconclusive)
-        };
-        let (worst, pod) = all
-            .into_iter()
-            .max_by(|(one, _), (other, _)| rank(one).cmp(&rank(other)).then(one.value.total_cmp(&other.value)))?;
-        let samples = Some(pod.series.get(resource)?.total()?.count.into());
-        Some(Measured { measurement: worst, subject: format!(" in pod {}{ignored}", pod.pod), samples })
+    fn verdict(&self, measured: &Measured, range: Range) -> Verdict {
+        measured.verdict.unwrap_or_else(|| measured.measurement.compare(with_rounding(range), self.needs_proof))
     }
 
     /// Returns the outcome. If the numbers alone don't explain it, also returns the end of the message.
-    fn decide(&self, measurement: &Measurement, range: Range) -> (Outcome, String) {
-        // The sum of 0.1, 0.1 and 0.1 must not exceed 0.3.
-        let range = Range { min: range.min - range.min.abs() * ROUNDING, max: range.max + range.max.abs() * ROUNDING };
-        let is_within = (range.min..=range.max).contains(&measurement.value);
-        match (
-            measurement.compare(range, self.needs_proof),
-            self.describe_gaps().or_else(|| self.describe_worst_case(range)),
-        ) {
+    fn decide(&self, measured: &Measured, range: Range) -> (Outcome, String) {
+        let (measurement, rounded) = (&measured.measurement, with_rounding(range));
+        let is_within = (rounded.min..=rounded.max).contains(&measurement.value);
+        let is_explained = measured.verdict.is_some() && !measured.remark.is_empty();
+        match (self.verdict(measured, range), self.describe_gaps().or_else(|| self.describe_worst_case(range))) {
             // The durations that were not measured could raise the sum to its minimum.
             (Verdict::Failed, _) if self.check.statistic == Statistic::Sum && measurement.value < range.min => {
                 self.describe_unmeasured().map_or((Outcome::Failed, String::new()), |it| (Outcome::Inconclusive, it))
             }
             (Verdict::Failed, _) => (Outcome::Failed, String::new()),
             (_, Some(gaps)) => (Outcome::Inconclusive, gaps),
-            (Verdict::Inconclusive, None) => (Outcome::Inconclusive, "; the interval contains the threshold".into()),
-            (Verdict::Passed, None) if is_within => (Outcome::Succeeded, String::new()),
+            (Verdict::Inconclusive, None) if is_explained => (Outcome::Inconclusive, String::new()),
+            (Verdict::Inconclusive, None) => {
+                let effort = self.describe_effort(measurement, range).unwrap_or_default();
+                (Outcome::Inconclusive, format!("; the interval contains the threshold{effort}"))
+            }
+            (Verdict::Passed, None) if is_within || is_explained => (Outcome::Succeeded, String::new()),
             (Verdict::Passed, None) => (Outcome::Succeeded, "; the difference is too small to measure".into()),
         }
+    }
+
+    /// Returns the end of a message with the number of cycles that would make the interval narrow enough.
+    fn describe_effort(&self, measurement: &Measurement, range: Range) -> Option<String> {
+        let cycles = measurement.effort_to_decide(range)? * f64::from(self.status.cycles.completed);
+        Some(if cycles <= MAX_USEFUL_CYCLES {
+            let runs = if self.check.statistic == Statistic::Change { " in each run" } else { "" };
+            format!("; a decision needs about {} cycles{runs}", format::number(cycles.ceil()))
+        } else {
+            "; the value is too close to the threshold for more cycles to decide".into()
+        })
     }
 
     /// Returns whether the metric is the duration of a cycle or phase.
@@ -226,8 +268,8 @@ impl Evaluation<'_> {
 
     /// Returns the end of a message if the durations that were not measured could change the outcome.
     fn describe_worst_case(&self, range: Range) -> Option<String> {
-        let Measured { measurement, .. } = self.measure(self.samples.worst_case.as_ref()?, range)?;
-        self.describe_unmeasured().filter(|_| measurement.compare(range, self.needs_proof) != Verdict::Passed)
+        let worst_case = self.measure(self.samples.worst_case.as_ref()?, range)?;
+        self.describe_unmeasured().filter(|_| self.verdict(&worst_case, range) != Verdict::Passed)
     }
 
     /// Returns the end of a message with the number of durations that were not measured.
@@ -251,7 +293,7 @@ impl Evaluation<'_> {
                     "the phase ended before the recovery"
                 }
                 _ => {
-                    "the output was missing (the step failed or was killed) or invalid (must be a finite number or a histogram)"
+                    "the output was missing (the step did not write it, failed or was killed) or invalid (must be a finite number or a histogram)"
                 }
             };
             return Some(format!("; in {unusable} of the cycles, {cause}"));
@@ -288,7 +330,9 @@ impl Evaluation<'_> {
                 format!("{cause}{}", gaps.unwrap_or_default())
             }
             Statistic::Change => "it needs samples from 4 different times, and a baseline that is not zero".into(),
-            _ if matches!(metric.source, MetricSource::Usage { .. }) => "no pod has 10 samples".into(),
+            _ if matches!(metric.source, MetricSource::Usage { .. }) => {
+                "no pod has 10 samples between two restarts".into()
+            }
             _ => "it needs samples from 10 different times".into(),
         }
     }

@@ -6,6 +6,7 @@
 pub mod baseline;
 mod collect;
 mod evaluate;
+mod growth;
 
 use std::collections::btree_map::Entry;
 
@@ -15,6 +16,7 @@ use super::{Context, monitor};
 use collect::CheckSamples;
 use soak_api::{
     criteria::Statistic,
+    records::Measurement,
     status::{
         CheckResult, CheckStatus, ChecksState, Evidence, Outcome, ProvisionalSamples, SectionStatus, SoakRunStatus,
     },
@@ -28,7 +30,13 @@ use soak_plan::{
 };
 
 /// Adds the measurements of a finished cycle.
-pub(super) fn add_cycle(plan: &Plan, cycle: &SectionStatus, status: &mut SoakRunStatus, context: &Context<'_>) {
+pub(super) fn add_cycle(
+    plan: &Plan,
+    cycle: &SectionStatus,
+    measurements: &[Measurement],
+    status: &mut SoakRunStatus,
+    context: &Context<'_>,
+) {
     if !plan.criteria.has_checks() {
         return;
     }
@@ -37,7 +45,7 @@ pub(super) fn add_cycle(plan: &Plan, cycle: &SectionStatus, status: &mut SoakRun
     let finished_at = cycle.finished_at.unwrap_or(context.now);
     for check in &plan.criteria.checks {
         let mut samples = CheckSamples::load(check, &state);
-        samples.add_cycle(check, cycle);
+        samples.add_cycle(check, cycle, measurements);
         samples.add_monitor(check, context.observations, period, finished_at.timestamp_millis());
         state.samples.insert(check.name.clone(), samples.encode());
     }

@@ -473,6 +473,16 @@ pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<Monitor
     Some(MonitorGap { is_long: percent >= 50, message })
 }
 
+/// Returns the names of the monitors that can fail a cycle, but had no sample in the whole run. A misspelled query looks like this, but so
+/// does one that only returns errors.
+pub(super) fn without_samples<'a>(plan: &'a Plan, status: &SoakRunStatus) -> Vec<&'a str> {
+    let is_empty = |monitor: &&MonitorPlan| {
+        let stored = status.monitors().iter().find(|it| it.name == monitor.name);
+        can_fail_cycle(monitor) && stored.is_some_and(|it| !it.has_samples && it.series.is_empty() && it.fired == 0)
+    };
+    plan.monitors.iter().filter(is_empty).map(|monitor| monitor.name.as_str()).collect()
+}
+
 /// Returns a monitor's failed time that the status doesn't include yet. The time before the first cycle doesn't count, because the
 /// setup can install the system.
 fn failed_milliseconds(alerts: &Alerts, monitor: &str, period: Range<DateTime<Utc>>) -> i64 {
@@ -563,6 +573,7 @@ pub(super) fn store_samples(plan: &Plan, until: DateTime<Utc>, status: &mut Soak
         let stored = monitor_status(alerts, &monitor.name);
         let (series, pods) = samples_until(monitor, stored, Some(observation), until.timestamp_millis());
         stored.series = if series.is_empty() { String::new() } else { series.to_text() };
+        stored.has_samples |= !observation.new_series.is_empty() || !observation.new_pods.pods().is_empty();
         stored.pods = pods.to_text();
         stored.series_end = stored.series_end.max(Some(until));
     }

@@ -1,5 +1,7 @@
 //! Tests of checks, coverage conditions, baselines and the effects of faults.
 
+mod misread_input;
+
 use super::{
     world::{merge, parse},
     *,

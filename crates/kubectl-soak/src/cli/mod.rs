@@ -200,6 +200,7 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
             let manifest = metadata.add_to(start::customize(manifest, name, service_account, &set));
             let cluster = cluster.with_namespace_of(&manifest);
             start::check_template(&cluster, &manifest).await?;
+            validate::print_warnings(&manifest);
             if dry_run {
                 let is_json = wait.output == Some(get::OutputFormat::Json);
                 print_data(&manifest, if is_json { DataFormat::Json } else { DataFormat::Yaml })?;
@@ -458,7 +459,9 @@ async fn read_baseline(cluster: &Cluster, run: &str, options: Baseline) -> Resul
     }
     let Some(selector) = options.selector else { return Ok(None) };
     let mut successful = cluster.list_runs(&selector).await?;
-    let history = |run: &SoakRun| run.status.as_ref().map(|status| History::of(status.phase, &status.reason));
+    let history = |run: &SoakRun| {
+        run.status.as_ref().map(|status| History::of(status.phase, &status.reason, status.joins_baseline()))
+    };
     successful.retain(|run| history(run) == Some(History::Successful));
     let started_at = |run: &SoakRun| run.status.as_ref().and_then(|status| status.started_at);
     let start = started_at(&cluster.get_run(run).await?);

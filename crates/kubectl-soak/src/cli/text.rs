@@ -47,9 +47,12 @@ pub(super) fn format_comparison(rows: &[ComparisonReport]) -> String {
     let body: Vec<Vec<String>> = rows.iter().map(cells).collect();
     let header = ["METRIC", "BEFORE", "AFTER", "SHIFT", "INTERVAL (95 %)", "A12", "ADJUSTED P", "VERDICT"];
     let count = |verdicts: &[ChangeVerdict]| rows.iter().filter(|row| verdicts.contains(&row.verdict)).count();
+    let tails =
+        rows.iter().filter(|row| format::is_tail(row)).filter_map(|row| format::describe_change(row, "the first run"));
     format!(
-        "{}\n{} of {} metrics changed, {} did not change, {} are inconclusive.\n",
+        "{}\n{}{} of {} metrics changed, {} did not change, {} are inconclusive.\n",
         format_table(&header, &body),
+        tails.map(|sentence| soak_api::text::printable(&sentence) + "\n").collect::<String>(),
         count(&[ChangeVerdict::Higher, ChangeVerdict::Lower]),
         rows.len(),
         count(&[ChangeVerdict::Same]),

@@ -24,6 +24,9 @@ pub struct Checked {
     pub object: String,
     /// Problems of the object. Empty if it is valid.
     pub problems: Vec<FieldMessage>,
+    /// Fields that are valid, but can mean something else than intended.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<FieldMessage>,
     /// Permissions that the steps and faults need, if the user has asked for them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub permissions: Vec<FieldMessage>,
@@ -41,14 +44,14 @@ pub struct FieldMessage {
 impl Checked {
     /// Returns a line for each problem, in the format of compilers, which editors and CI systems recognize.
     pub fn lines(&self) -> String {
-        let Self { file, document, line, object, problems, permissions } = self;
+        let Self { file, document, line, object, problems, warnings, permissions } = self;
         let object = if *document > 1 { format!("{object} (document {document})") } else { object.clone() };
         let valid = problems.is_empty().then(|| format!("{file}:{line}: {object}: valid\n"));
         let format = |FieldMessage { line, field, message }: &FieldMessage| {
             let field = if field.is_empty() { String::new() } else { format!("{field}: ") };
             format!("{file}:{line}: {object}: {field}{message}\n")
         };
-        valid.into_iter().chain(problems.iter().chain(permissions).map(format)).collect()
+        valid.into_iter().chain(problems.iter().chain(warnings).chain(permissions).map(format)).collect()
     }
 }
 
@@ -65,7 +68,8 @@ pub fn validate(manifests: &[Manifest], with_permissions: bool) -> Vec<Checked> 
     });
     known
         .map(|manifest| {
-            let problems = check(&manifest.value, &templates).into_iter();
+            let problems = check(&manifest.value, &templates);
+            let warnings = if problems.is_empty() { warnings(&manifest.value, &templates) } else { Vec::new() };
             let permissions = if with_permissions { permissions(&manifest.value) } else { Vec::new() };
             let locate = |field: String, message| FieldMessage { line: manifest.line(&field), field, message };
             Checked {
@@ -73,7 +77,8 @@ pub fn validate(manifests: &[Manifest], with_permissions: bool) -> Vec<Checked> 
                 document: manifest.document,
                 line: manifest.line(""),
                 object: manifest.title(),
-                problems: problems.map(|it| locate(it.path, it.problem)).collect(),
+                problems: problems.into_iter().map(|it| locate(it.path, it.problem)).collect(),
+                warnings: warnings.into_iter().map(|it| locate(it.path, format!("warning: {}", it.problem))).collect(),
                 permissions: permissions.into_iter().map(|(field, message)| locate(field, message)).collect(),
             }
         })
@@ -89,7 +94,7 @@ fn check(object: &Value, templates: &Templates) -> Vec<PlanError> {
     let object = &schema::with_defaults(object);
     let spec = &object["spec"];
     let result = match object["kind"].as_str().unwrap_or_default() {
-        "SoakRun" => check_run(spec, templates),
+        "SoakRun" => plan_run(spec, templates).map(drop),
         "FailureInjection" => {
             parse::<FailureInjectionSpec>(spec).and_then(|it| InjectionPlan::parse(&it, "").map(drop))
         }
@@ -105,14 +110,36 @@ fn parse<T: DeserializeOwned>(spec: &Value) -> Result<T, PlanError> {
     serde_json::from_value(spec.clone()).map_err(|error| PlanError::new("spec", error.to_string()))
 }
 
-/// Checks the spec of a run. Without its template, some of its fields are unknown.
-fn check_run(spec: &Value, templates: &Templates) -> Result<(), PlanError> {
+/// Parses the spec of a run. Returns `None` without its template, because some of its fields are unknown.
+fn plan_run(spec: &Value, templates: &Templates) -> Result<Option<Plan>, PlanError> {
     let mut run: SoakRunSpec = parse(spec)?;
     if let Some(reference) = &run.template_ref {
-        let Some(template) = templates.get(&reference.name) else { return Ok(()) };
+        let Some(template) = templates.get(&reference.name) else { return Ok(None) };
         run = template::resolve(template, &run, &template::specified_fields(spec))?;
     }
-    Plan::parse(&run).map(drop)
+    Plan::parse(&run).map(Some)
+}
+
+/// Returns the warnings about a run, or about the run that a schedule or a template with its defaults creates.
+fn warnings(object: &Value, templates: &Templates) -> Vec<PlanError> {
+    let (path, mut spec) = match object["kind"].as_str() {
+        Some("SoakSchedule") => ("spec.runTemplate.spec.", object["spec"]["runTemplate"]["spec"].clone()),
+        Some("SoakTemplate") => ("spec.runSpec.", json!({"templateRef": {"name": object["metadata"]["name"]}})),
+        _ => ("spec.", object["spec"].clone()),
+    };
+    if let Some(fields) = spec.as_object_mut() {
+        fields.entry("serviceAccountName").or_insert_with(|| "default".into());
+    }
+    let plan = plan_run(&spec, templates).ok().flatten();
+    let all = plan.iter().flat_map(|plan| plan.criteria.warnings());
+    all.map(|it| PlanError::new(it.path.replacen("spec.", path, 1), &it.problem)).collect()
+}
+
+/// Prints the warnings about a run to stderr.
+pub fn print_warnings(run: &Value) {
+    for warning in warnings(run, &Templates::new()) {
+        super::warn(format_args!("warning: {warning}"));
+    }
 }
 
 /// Checks a schedule and the run that it creates.
@@ -211,6 +238,21 @@ mod tests {
 
     fn lines(text: &str) -> String {
         validate(&manifest::parse("a.yaml", text).unwrap(), false).iter().map(Checked::lines).collect()
+    }
+
+    #[test]
+    fn threshold_without_unit_is_valid_with_warning() {
+        let run = "{cycles: 1, phases: [{name: p, steps: [{name: s, sleep: {duration: 1s}}]}], \
+                   criteria: {checks: [{name: c, metric: phases.p, statistic: Max, max: 200}]}";
+        for (kind, spec, path) in [
+            ("SoakRun", format!("{run}, serviceAccountName: soak}}"), "spec"),
+            ("SoakTemplate", format!("{{runSpec: {run}}}}}"), "spec.runSpec"),
+        ] {
+            let found =
+                lines(&format!("{{apiVersion: soak.dev/v1alpha1, kind: {kind}, metadata: {{name: a}}, spec: {spec}}}"));
+            let warning = format!("{path}.criteria.checks[0].max: warning: 200 has no unit, so it means 200 seconds");
+            assert!(found.contains(": valid") && found.contains(&warning), "{found}");
+        }
     }
 
     fn run(fields: &str) -> String {

@@ -57,7 +57,10 @@ pub struct DriftReport {
     /// Change per hour, in the unit of the metric.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub per_hour: Option<Estimate>,
-    /// Change over the whole run, as a fraction of the mean.
+    /// Length of the last part of the run, in which `perHour` was measured. Unset for the whole run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hours: Option<f64>,
+    /// Change over the whole run or over `hours`, as a fraction of the mean.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub growth: Option<f64>,
     /// P-value of the drift.
@@ -74,7 +77,7 @@ pub struct DriftReport {
 pub struct MetricReport {
     /// Name of the metric: `cycle`, `phases.NAME` or `steps.NAME.outputs.OUTPUT`.
     pub name: String,
-    /// Unit of the values: `s`, `ms`, `B` for bytes, or empty.
+    /// Unit of the values, such as `s`, `ms`, `B` for bytes, `MiB` or `percent`. Empty for plain numbers.
     pub unit: String,
     /// Number of values.
     pub count: usize,
@@ -105,7 +108,7 @@ pub enum ChangeVerdict {
     Higher,
     /// The values are lower, and the difference is larger than usual between runs of the same version.
     Lower,
-    /// The values may differ, but not by more than usual between runs of the same version.
+    /// The values show neither that the runs differ nor that they are the same.
     Unclear,
     /// The values differ by less than 5 %.
     Same,
@@ -120,11 +123,11 @@ pub enum ChangeVerdict {
 pub struct ComparisonReport {
     /// Name of the metric.
     pub name: String,
-    /// Unit of the values: `s`, `ms`, `B` for bytes, or empty.
+    /// Unit of the values, such as `s`, `ms`, `B` for bytes, `MiB` or `percent`. Empty for plain numbers.
     pub unit: String,
-    /// Number of values in the baseline.
+    /// Number of cycles with a value in the baseline.
     pub count_before: usize,
-    /// Number of values in the run.
+    /// Number of cycles with a value in the run.
     pub count_after: usize,
     /// Median of the baseline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -132,10 +135,13 @@ pub struct ComparisonReport {
     /// Median of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<f64>,
-    /// Difference between the means in the unit of the metric. The influence of outliers is limited.
+    /// Mean of the baseline. Each run counts once, and so does each cycle of a run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mean_before: Option<f64>,
+    /// Difference between the means in the unit of the metric.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shift: Option<Estimate>,
-    /// Shift as a fraction of the median of the baseline.
+    /// Shift as a fraction of the mean of the baseline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub relative: Option<f64>,
     /// Probability that a value of the run is larger than a value of the baseline (A12).
@@ -300,6 +306,21 @@ pub struct UsageReport {
     pub hours_to_limit: Option<f64>,
 }
 
+/// Drift of the samples of a monitor, or of one of its time series.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct MonitorReport {
+    /// Name of the monitor.
+    pub monitor: String,
+    /// Name of the time series or the object. Empty for the samples of all together.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub series: String,
+    /// Unit of the samples, as for metrics.
+    pub unit: String,
+    /// Drift over the run.
+    pub drift: DriftReport,
+}
+
 /// Report on one run attempt.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -339,7 +360,7 @@ pub struct Report {
     /// Largest adjusted p-value of a finding. All findings together have a probability of 0.05 for a false alarm.
     #[serde(default)]
     pub significance: f64,
-    /// Statistics of durations and numeric outputs.
+    /// Statistics of durations, and of outputs that are numbers, booleans or histograms.
     pub metrics: Vec<MetricReport>,
     /// Groups of similar failures, most frequent first.
     pub failures: Vec<FailureGroup>,
@@ -362,6 +383,12 @@ pub struct Report {
     /// Latest alerts of the monitors, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alerts: Vec<AlertRecord>,
+    /// Names of the monitors that had no sample in the whole run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub monitors_without_samples: Vec<String>,
+    /// Drifts of the samples of monitors, except for the resource usage of pods.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub monitors: Vec<MonitorReport>,
     /// Resource usage of pods, from `podUsage` monitors.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub usage: Vec<UsageReport>,
@@ -378,6 +405,11 @@ impl Report {
         let mut checks =
             self.checks.iter().filter(|it| it.status.outcome != Outcome::Failed && it.evidence.value.is_some());
         checks.any(|it| it.evidence.metric == metric && it.evidence.statistic == Some(statistic))
+    }
+
+    /// Returns whether a check of a metric has failed.
+    pub(super) fn has_failed(&self, metric: &str) -> bool {
+        self.checks.iter().any(|it| it.status.outcome == Outcome::Failed && it.evidence.metric == metric)
     }
 }
 

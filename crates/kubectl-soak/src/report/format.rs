@@ -1,13 +1,14 @@
 //! Formats numbers, durations and verdicts as text.
 
 use super::document::{
-    ChangeVerdict, ComparisonReport, DriftDirection, Estimate, MetricReport, MissingFault, Report, UsageReport,
+    ChangeVerdict, ComparisonReport, DriftDirection, DriftReport, Estimate, MetricReport, MissingFault, Report,
+    UsageReport,
 };
 use soak_api::{
-    criteria::Statistic,
     format::bytes,
     records::SuccessRate,
     status::{Outcome, RunPhase},
+    unit::{Dimension, Unit},
 };
 
 pub use soak_api::format::{duration, number, value};
@@ -102,68 +103,38 @@ pub fn missing_faults(report: &Report) -> impl Iterator<Item = String> + '_ {
     })
 }
 
-/// Returns one sentence for each fault that was never injected, and for each important change, intermittent failure, drift or correlation.
-pub fn findings(report: &Report) -> Vec<String> {
-    let mut found: Vec<String> = missing_faults(report).take(5).collect();
-    if report.cycles_with_outage > 0 {
-        found.push(format!(
-            "The operator was down or its requests failed in {} of {} stored cycles. Statistics ignore the affected durations.",
-            report.cycles_with_outage, report.stored
-        ));
-    }
-    if let Some(baseline) = &report.baseline {
-        let changed = baseline.metrics.iter().filter(|row| has_changed(row)).collect::<Vec<_>>();
-        found.extend(changed.iter().filter(|row| !report.allows(&row.name, Statistic::Change)).take(5).map(|row| {
-            let relative_change = row.relative.map(|share| format!(" ({})", signed_percent(share))).unwrap_or_default();
-            format!(
-                "{} is {} than in {}: {} instead of {}{relative_change}.",
-                row.name,
-                change(row),
-                baseline.run.name,
-                value(row.after.unwrap_or_default(), &row.unit),
-                value(row.before.unwrap_or_default(), &row.unit),
-            )
-        }));
-        if changed.is_empty() && report.checks.iter().all(|it| it.evidence.statistic != Some(Statistic::Change)) {
-            let count = |verdict| baseline.metrics.iter().filter(|row| row.verdict == verdict).count();
-            let parts = [
-                (ChangeVerdict::Same, "did not change significantly"),
-                (ChangeVerdict::Unclear, "changed no more than usual between runs"),
-                (ChangeVerdict::InsufficientData, "had too few values"),
-            ];
-            let parts = parts.map(|(verdict, what)| (count(verdict), what));
-            let parts: Vec<String> =
-                parts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")).collect();
-            let parts = if parts.is_empty() { String::new() } else { format!(": {}", parts.join(", ")) };
-            found.push(format!("No metric differs significantly from {}{parts}.", baseline.run.name));
-        }
-    }
-    found.extend(report.steps.iter().filter(|step| step.intermittent).take(3).map(|it| {
-        format!("Step {}/{} fails intermittently: in {} of {} stored cycles.", it.phase, it.step, it.failed, it.ended)
-    }));
-    let is_unexpected = |metric: &str| !report.allows(metric, Statistic::GrowthPerHour);
-    let usage = report.usage.iter().filter(|it| is_unexpected(&format!("monitors.{}.{}", it.monitor, it.resource)));
-    found.extend(usage.filter_map(growth).take(5).map(|sentence| format!("{sentence}.")));
-    let drifting = report.metrics.iter().filter(|it| is_unexpected(&it.name)).filter_map(drift_sentence);
-    found.extend(drifting.take(5));
-    found.extend(report.correlations.iter().take(3).map(|it| {
-        format!(
-            "Failures correlate with the {}: {} of {} with {}, {} of {} without.",
-            it.on, it.failed, it.trials, it.group, it.other_failed, it.other_trials
-        )
-    }));
-    found
+pub(super) fn has_changed(row: &ComparisonReport) -> bool {
+    matches!(row.verdict, ChangeVerdict::Higher | ChangeVerdict::Lower)
 }
 
-fn has_changed(row: &ComparisonReport) -> bool {
-    matches!(row.verdict, ChangeVerdict::Higher | ChangeVerdict::Lower)
+pub(super) fn is_duration(row: &ComparisonReport) -> bool {
+    Unit::of_symbol(&row.unit).dimension() == Dimension::Time
+}
+
+/// Returns whether the mean has changed, but the median by less than 5 %.
+pub fn is_tail(row: &ComparisonReport) -> bool {
+    has_changed(row)
+        && row.before.zip(row.after).is_some_and(|(before, after)| (after - before).abs() <= 0.05 * before.abs())
+}
+
+/// Describes how a metric differs from the run `baseline`. Returns `None` if it has not changed.
+pub fn describe_change(row: &ComparisonReport, baseline: &str) -> Option<String> {
+    let (before, shift) = row.mean_before.zip(row.shift).filter(|_| has_changed(row))?;
+    let relative = row.relative.map(|share| format!(" ({})", signed_percent(share))).unwrap_or_default();
+    let [before, after] = [before, before + shift.value].map(|mean| value(mean, &row.unit));
+    let tail = if is_tail(row) { " The tail changed, and the median did not." } else { "" };
+    Some(format!(
+        "{} is {} than in {baseline}: the mean is {after} instead of {before}{relative}.{tail}",
+        row.name,
+        change(row)
+    ))
 }
 
 /// Returns the result of a comparison in one or two words.
 pub fn change(row: &ComparisonReport) -> &'static str {
-    match (row.verdict, row.unit.as_str()) {
-        (ChangeVerdict::Higher, "s" | "ms") => "slower",
-        (ChangeVerdict::Lower, "s" | "ms") => "faster",
+    match (row.verdict, is_duration(row)) {
+        (ChangeVerdict::Higher, true) => "slower",
+        (ChangeVerdict::Lower, true) => "faster",
         (ChangeVerdict::Higher, _) => "higher",
         (ChangeVerdict::Lower, _) => "lower",
         (ChangeVerdict::Same, _) => "same",
@@ -172,9 +143,9 @@ pub fn change(row: &ComparisonReport) -> &'static str {
     }
 }
 
-/// Returns a sentence about the drift of a metric, or `None` if no drift was detected.
-fn drift_sentence(metric: &MetricReport) -> Option<String> {
-    Some(format!("{} {}.", metric.name, drift_summary(metric)?))
+/// Returns the end of a sentence with the part of the run in which a drift was measured. It is empty for the whole run.
+fn period(drift: &DriftReport) -> String {
+    drift.hours.map(|hours| format!(" over the last {}", duration(hours * 3_600.0))).unwrap_or_default()
 }
 
 /// Describes the growth of memory or disk usage: `Memory of pod shop-0 grows by 48 MiB per hour (40 MiB to 56 MiB), reaches its limit of 1
@@ -189,40 +160,37 @@ pub fn growth(usage: &UsageReport) -> Option<String> {
         format!(", reaches its limit of {} in {}", bytes(limit), duration(seconds))
     });
     Some(format!(
-        "{name} of pod {} grows by {} per hour ({}){}",
+        "{name} of pod {} grows by {} per hour ({}){}{}",
         usage.pod,
         bytes(slope.value),
         interval(&slope, "B"),
+        period(&drift),
         end.unwrap_or_default()
     ))
 }
 
-/// Describes the drift of a metric: `rises by 3 s per hour (1 s to 5 s), +9 % over the run`. Returns `None` if no drift was detected.
-pub fn drift_summary(metric: &MetricReport) -> Option<String> {
-    let verb = match metric.drift.direction {
+/// Describes a drift: `rises by 3 s per hour (1 s to 5 s), +9 % over the run`. Returns `None` if no drift was detected.
+pub fn describe_drift(drift: &DriftReport, unit: &str) -> Option<String> {
+    let verb = match drift.direction {
         DriftDirection::Rising => "rises",
         DriftDirection::Falling => "falls",
         DriftDirection::Settled | DriftDirection::NotDetected | DriftDirection::InsufficientData => return None,
     };
-    let slope = metric.drift.per_hour?;
-    let growth = metric.drift.growth.map(|share| format!(", {} over the run", signed_percent(share)));
-    Some(format!(
-        "{verb} by {} per hour ({}){}",
-        value(slope.value.abs(), &metric.unit),
-        interval(&slope, &metric.unit),
-        growth.unwrap_or_default()
-    ))
+    let slope = drift.per_hour?;
+    let period = if drift.hours.is_some() { period(drift) } else { " over the run".into() };
+    let growth = drift.growth.map(|share| format!(", {}", signed_percent(share))).unwrap_or_default();
+    Some(format!("{verb} by {} per hour ({}){growth}{period}", value(slope.value.abs(), unit), interval(&slope, unit)))
 }
 
 /// Formats the drift of a metric for a table.
 pub fn drift(metric: &MetricReport) -> String {
     match (metric.drift.direction, metric.drift.per_hour) {
         (DriftDirection::Rising | DriftDirection::Falling, Some(slope)) => {
-            format!("{} per hour", signed(slope.value, &metric.unit))
+            format!("{} per hour{}", signed(slope.value, &metric.unit), period(&metric.drift))
         }
         (DriftDirection::Settled, _) => "only at the start".to_owned(),
         (DriftDirection::NotDetected, Some(Estimate { low: Some(low), high: Some(high), .. })) => {
-            format!("at most {} per hour", value(low.abs().max(high.abs()), &metric.unit))
+            format!("at most {} per hour{}", value(low.abs().max(high.abs()), &metric.unit), period(&metric.drift))
         }
         _ => "insufficient data".to_owned(),
     }

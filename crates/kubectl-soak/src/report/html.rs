@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::{
     ReportError,
     document::{ChangeVerdict, ComparisonReport, Estimate, FailureGroup, MetricReport, Report},
+    findings::findings,
     format, monitors, plots,
     records::RunRecords,
     series::{Series, series},
@@ -53,7 +54,7 @@ pub(super) fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRec
         verdict => format::verdict(report.verdict.phase),
         when => format_period(report),
         significance => format::number(report.significance),
-        findings => format::findings(report),
+        findings => findings(report),
         tiles => Value::from(Serde(tiles(report))),
         strip => Value::from_safe_string(timeline::draw_timeline(run, &marks)),
         phases => Value::from_safe_string(timeline::draw_phases(&rows, &names, &marks)),
@@ -64,7 +65,7 @@ pub(super) fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRec
         drawn => over_time.plots,
         steady => over_time.constant,
         alerts => monitors::alert_rows(report),
-        monitors => [monitors::usage_plots(report, samples), monitors::monitor_plots(samples, report.significance)].concat(),
+        monitors => [monitors::usage_plots(report, samples), monitors::monitor_plots(report, samples)].concat(),
         metrics => report.metrics.iter().map(metric_row).collect::<Vec<_>>(),
         comparison => report.baseline.as_ref().map(|it| it.metrics.iter().map(comparison_row).collect::<Vec<_>>()),
         success_p => report.baseline.as_ref().and_then(|it| it.success_p_value).map(format::p_value),
@@ -211,7 +212,7 @@ fn metric_plots(report: &Report, all: &[Series], before: &[Series]) -> MetricPlo
             over_time.plots.push(context! {
                 name => &series.name,
                 plot => Value::from_safe_string(plots::draw_series(series, metric, old)),
-                drift => format::drift_summary(metric),
+                drift => format::describe_drift(&metric.drift, &metric.unit),
             });
         }
     }
@@ -238,8 +239,8 @@ fn metric_row(metric: &MetricReport) -> Value {
 fn comparison_row(row: &ComparisonReport) -> Value {
     let value = |value: Option<f64>| value.map(|value| format::value(value, &row.unit));
     let class = match row.verdict {
-        ChangeVerdict::Higher if ["s", "ms"].contains(&row.unit.as_str()) => "bad",
-        ChangeVerdict::Lower if ["s", "ms"].contains(&row.unit.as_str()) => "good",
+        ChangeVerdict::Higher if format::is_duration(row) => "bad",
+        ChangeVerdict::Lower if format::is_duration(row) => "good",
         ChangeVerdict::Higher | ChangeVerdict::Lower => "moved",
         _ => "",
     };
@@ -254,6 +255,7 @@ fn comparison_row(row: &ComparisonReport) -> Value {
         adjusted => row.adjusted.map(format::p_value),
         counts => format!("{} / {}", row.count_before, row.count_after),
         verdict => format::change(row),
+        tail => format::is_tail(row),
         class => class,
     }
 }

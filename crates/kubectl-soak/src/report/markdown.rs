@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use super::{
     document::{ComparisonReport, FailureGroup, MetricReport, Report},
+    findings::findings,
     format,
 };
 use soak_api::status::{CheckStatus, RunPhase};
@@ -28,7 +29,7 @@ pub(super) fn render(report: &Report) -> String {
     );
     add_line(&mut out, format_args!("`{}` {}\n", escape_code(&report.verdict.reason), escape(&report.verdict.message)));
     add_line(&mut out, format_args!("{}\n", escape(&report.summary)));
-    for finding in format::findings(report) {
+    for finding in findings(report) {
         add_line(&mut out, format_args!("- {}", escape(&finding)));
     }
     add_checks(&mut out, report);

@@ -7,6 +7,7 @@ mod cases;
 mod ctrf;
 mod document;
 mod failures;
+mod findings;
 pub mod format;
 mod html;
 mod junit;
@@ -61,6 +62,7 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
     let cycles = run.counts();
     let before = baseline.map(|records| series(&records.cycles)).unwrap_or_default();
     let significance = statistics::significance(run, baseline.is_some());
+    let samples = run.summary.as_ref().map_or(&[][..], |summary| &summary.monitors);
     let mut report = Report {
         run: run.run.clone(),
         verdict: verdict(run),
@@ -92,10 +94,9 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
         baseline: baseline
             .map(|records| statistics::compare_with_baseline(run, &cycles, &all, records, &before, significance)),
         alerts: run.summary.iter().flat_map(|summary| summary.alerts.clone()).collect(),
-        usage: run
-            .summary
-            .as_ref()
-            .map_or_else(Vec::new, |summary| monitors::describe_usage(&summary.monitors, significance)),
+        monitors_without_samples: monitors::without_samples(samples),
+        monitors: monitors::describe_monitors(samples, significance),
+        usage: monitors::describe_usage(samples, significance),
         provenance: run.summary.as_ref().and_then(|summary| summary.provenance.clone()),
         environment: statistics::environment(run),
         cycles,

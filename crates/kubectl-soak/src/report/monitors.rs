@@ -1,25 +1,31 @@
 //! Alerts and time series of monitors.
 
+use std::collections::BTreeMap;
+
 use minijinja::{Value, context};
 
 use super::{
-    document::{Report, UsageReport},
+    document::{MonitorReport, Report, UsageReport},
     format,
     plots::{PLOT_SIZE, PLOT_X, draw_grid, value_scale},
-    statistics::{describe_drift, estimate},
+    statistics::describe_drift,
     svg::{Scale, Svg},
 };
-use soak_analysis::{Direction, Drift};
+use soak_analysis::{Bucket, Direction, Drift, Series, Subject};
 use soak_api::{
     monitor::Severity,
     records::{AlertRecord, BucketRecord, MonitorRecord, SeriesRecord},
     status::PodUsage,
+    unit::Unit,
 };
+use soak_plan::monitor::RESTARTS;
 
 /// Maximum number of alerts in the table. `summary.json` contains all alerts.
 const MAX_ALERTS: usize = 100;
-/// Maximum number of plots of the usage of pods. `summary.json` describes all.
-const MAX_USAGE_PLOTS: usize = 48;
+/// Maximum number of plots of the usage of pods, and of other monitors. `summary.json` describes all.
+const MAX_PLOTS: usize = 48;
+/// Maximum number of time intervals in which a drift is searched.
+const MAX_BUCKETS: usize = 64;
 /// Maximum time for which a drift is extrapolated.
 const HOURS_PER_YEAR: f64 = 8_766.0;
 
@@ -49,34 +55,74 @@ fn alert_row(report: &Report, alert: &AlertRecord) -> Value {
     }
 }
 
-/// Returns a plot and a description of the drift for each monitor.
-pub(super) fn monitor_plots(monitors: &[MonitorRecord], significance: f64) -> Vec<Value> {
+/// Returns the names of the monitors that had no sample and no alert.
+pub(super) fn without_samples(monitors: &[MonitorRecord]) -> Vec<String> {
+    let is_empty = |it: &&MonitorRecord| it.samples == 0 && it.fired == 0 && it.pods.is_empty();
+    monitors.iter().filter(is_empty).map(|monitor| monitor.name.clone()).collect()
+}
+
+/// Returns the series of a monitor with their names. If it has kept no single series, returns the samples of all together.
+fn named_series(monitor: &MonitorRecord) -> Vec<(&str, SeriesRecord)> {
     // The samples of different pods together show no drift.
-    let monitors: Vec<&MonitorRecord> =
-        monitors.iter().filter(|monitor| monitor.buckets.len() > 1 && monitor.pods.is_empty()).collect();
-    let drifts = find_drifts(monitors.iter().map(|monitor| monitor.buckets.as_slice()), significance);
-    monitors
-        .into_iter()
-        .zip(&drifts)
-        .map(|(monitor, drift)| {
+    if monitor.series.is_empty() && monitor.pods.is_empty() && monitor.buckets.len() > 1 {
+        let (width_milliseconds, buckets) = (monitor.width_milliseconds, monitor.buckets.clone());
+        return vec![("", SeriesRecord { width_milliseconds, buckets })];
+    }
+    monitor.series.iter().map(|(name, series)| (name.as_str(), series.clone())).collect()
+}
+
+/// Describes the drift of each series of each monitor.
+pub(super) fn describe_monitors(monitors: &[MonitorRecord], significance: f64) -> Vec<MonitorReport> {
+    let named: Vec<_> = monitors.iter().map(named_series).collect();
+    let subjects = named.iter().map(|all| all.iter().map(|(_, series)| (series, None)).collect());
+    let mut drifts = find_drifts(subjects, significance).into_iter();
+    let all = monitors.iter().zip(&named).flat_map(|(monitor, all)| all.iter().map(move |it| (monitor, it.0)));
+    all.map(|(monitor, series)| MonitorReport {
+        monitor: monitor.name.clone(),
+        series: series.to_owned(),
+        unit: Unit::of_name(&monitor.name).symbol().to_owned(),
+        drift: drifts.next().as_ref().map(describe_drift).unwrap_or_default(),
+    })
+    .collect()
+}
+
+/// Returns a plot and a description of the drift for each series of each monitor.
+pub(super) fn monitor_plots(report: &Report, monitors: &[MonitorRecord]) -> Vec<Value> {
+    let all = monitors.iter().flat_map(|monitor| named_series(monitor).into_iter().map(move |it| (monitor, it.1)));
+    all.zip(&report.monitors)
+        .filter(|((_, series), _)| series.buckets.len() > 1)
+        .take(MAX_PLOTS)
+        .map(|((monitor, series), MonitorReport { series: name, unit, drift, .. })| {
+            let name = format!("{} {name}", monitor.name).trim_end().to_owned();
             context! {
-                name => &monitor.name,
                 kind => &monitor.kind,
-                samples => monitor.samples,
-                plot => Value::from_safe_string(draw_samples(&monitor.name, &monitor.buckets, "")),
-                drift => format_drift(drift),
+                samples => series.buckets.iter().map(|bucket| u64::from(bucket.1)).sum::<u64>(),
+                plot => Value::from_safe_string(draw_samples(&name, &series.buckets, unit)),
+                drift => format::describe_drift(drift, unit),
+                name,
             }
         })
         .collect()
 }
 
-/// Looks for drifts in the means of the time intervals.
-fn find_drifts<'a>(series: impl Iterator<Item = &'a [BucketRecord]>, significance: f64) -> Vec<Drift> {
-    let means: Vec<(Vec<f64>, Vec<f64>)> =
-        series.map(|buckets| buckets.iter().map(|bucket| (hours(bucket.0), f64::from(bucket.3))).unzip()).collect();
-    let means: Vec<(&[f64], &[f64])> =
-        means.iter().map(|(hours, means)| (hours.as_slice(), means.as_slice())).collect();
-    soak_analysis::drifts(&means, significance)
+/// Looks for drifts in the subjects of monitors. Each subject has its samples, and can have its restarts.
+fn find_drifts<'a>(
+    monitors: impl Iterator<Item = Vec<(&'a SeriesRecord, Option<&'a SeriesRecord>)>>,
+    significance: f64,
+) -> Vec<Drift> {
+    let convert = |(samples, restarts): (_, Option<_>)| (to_series(samples), restarts.map(to_series));
+    let all: Vec<Vec<_>> = monitors.map(|subjects| subjects.into_iter().map(convert).collect()).collect();
+    let subjects = all
+        .iter()
+        .map(|it| it.iter().map(|(samples, restarts)| Subject { samples, restarts: restarts.as_ref() }).collect());
+    soak_analysis::subject_drifts(&subjects.collect::<Vec<_>>(), significance)
+}
+
+fn to_series(record: &SeriesRecord) -> Series {
+    let width = i64::try_from(record.width_milliseconds).unwrap_or(i64::MAX).max(1);
+    let bucket =
+        |&(start, count, min, mean, max): &BucketRecord| Bucket { index: start / width, count, min, mean, max };
+    Series::of_buckets(MAX_BUCKETS, record.width_milliseconds, record.buckets.iter().map(bucket))
 }
 
 /// Returns the samples of all pods with their monitors and resources.
@@ -93,12 +139,22 @@ fn usage_series(
 /// Describes the resource usage of pods.
 pub(super) fn describe_usage(monitors: &[MonitorRecord], significance: f64) -> Vec<UsageReport> {
     // The load causes changes of the CPU usage, and restarts are single events.
-    let can_leak = |resource: &str| matches!(resource, "memory" | "disk");
-    let leaks = usage_series(monitors).filter(|(_, _, resource, _)| can_leak(resource));
-    let mut drifts = find_drifts(leaks.map(|(.., buckets)| buckets), significance).into_iter();
+    let leaking: Vec<Vec<_>> = ["memory", "disk"]
+        .into_iter()
+        .flat_map(|resource| monitors.iter().map(move |monitor| (monitor, resource)))
+        .map(|(monitor, resource)| {
+            let pods = monitor.pods.iter().filter(|pod| pod.series.contains_key(resource));
+            pods.map(|pod| (monitor.name.as_str(), pod, resource)).collect()
+        })
+        .collect();
+    let subjects = leaking
+        .iter()
+        .map(|pods| pods.iter().map(|(_, pod, resource)| (&pod.series[*resource], pod.series.get(RESTARTS))).collect());
+    let keys = leaking.iter().flatten().map(|(monitor, pod, resource)| (*monitor, pod.uid.as_str(), *resource));
+    let drifts: BTreeMap<_, _> = keys.zip(find_drifts(subjects, significance)).collect();
     usage_series(monitors)
         .map(|(monitor, pod, resource, buckets)| {
-            let drift = if can_leak(resource) { drifts.next() } else { None };
+            let drift = drifts.get(&(monitor, pod.uid.as_str(), resource)).copied();
             #[expect(clippy::cast_precision_loss, reason = "limits are far below 2^53")]
             let limit = pod.memory_limit.filter(|_| resource == "memory").map(|limit| limit as f64);
             let last = buckets.last().map_or(0.0, |bucket| f64::from(bucket.3));
@@ -126,7 +182,7 @@ pub(super) fn usage_plots(report: &Report, monitors: &[MonitorRecord]) -> Vec<Va
     usage_series(monitors)
         .zip(&report.usage)
         .filter(|((_, _, resource, buckets), _)| buckets.len() > 1 && *resource != "restarts")
-        .take(MAX_USAGE_PLOTS)
+        .take(MAX_PLOTS)
         .map(|((monitor, pod, resource, buckets), usage)| {
             let unit = if resource == "cpu" { "" } else { "B" };
             let name = format!("{} {resource}", pod.pod);
@@ -139,18 +195,6 @@ pub(super) fn usage_plots(report: &Report, monitors: &[MonitorRecord]) -> Vec<Va
             }
         })
         .collect()
-}
-
-/// Describes a drift. Returns `None` if no drift was detected.
-fn format_drift(drift: &Drift) -> Option<String> {
-    let verb = match drift.direction {
-        Direction::Rising => "rises",
-        Direction::Falling => "falls",
-        _ => return None,
-    };
-    let slope = drift.slope?;
-    let interval = format::interval(&estimate(&slope), "");
-    Some(format!("{verb} by {} per hour ({interval})", format::number(slope.value.abs())))
 }
 
 #[expect(clippy::cast_precision_loss, reason = "milliseconds since 1970 are below 2^53")]

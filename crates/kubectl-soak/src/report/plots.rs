@@ -114,7 +114,7 @@ pub(super) fn draw_series(series: &Series, metric: &MetricReport, before: Option
     let title = format!(
         "{} over {} cycles: median {}, 95th percentile {}",
         series.name,
-        metric.count,
+        series.values.len(),
         format::value(metric.p50.value, &metric.unit),
         format::value(metric.p95.value, &metric.unit)
     );
@@ -141,20 +141,24 @@ pub(super) fn draw_series(series: &Series, metric: &MetricReport, before: Option
     svg.dots(outlying, points().filter(|(cycle, _)| outliers.contains(cycle)).map(position));
     svg.line("median", (PLOT_X.0, y.at(metric.p50.value)), (PLOT_X.1, y.at(metric.p50.value)));
     svg.line("p95", (PLOT_X.0, y.at(metric.p95.value)), (PLOT_X.1, y.at(metric.p95.value)));
-    draw_slope(&mut svg, series, metric, &y);
+    draw_slope(&mut svg, series, metric, &x, &y);
     svg.finish()
 }
 
-/// Draws the drift as a line from the first to the last cycle.
-fn draw_slope(svg: &mut Svg, series: &Series, metric: &MetricReport, y: &Scale) {
+/// Draws the drift as a line through the cycles in which it was measured.
+fn draw_slope(svg: &mut Svg, series: &Series, metric: &MetricReport, x: &Scale, y: &Scale) {
     if !matches!(metric.drift.direction, DriftDirection::Rising | DriftDirection::Falling) {
         return;
     }
     let hours = series.hours.first().copied().zip(series.hours.last().copied());
     let Some(((from, to), slope)) = hours.zip(metric.drift.per_hour) else { return };
-    let middle = f64::midpoint(from, to);
-    let at = |hour: f64| y.at(metric.p50.value + slope.value * (hour - middle));
-    svg.line("slope", (PLOT_X.0, at(from)), (PLOT_X.1, at(to)));
+    let start = metric.drift.hours.map_or(from, |hours| to - hours);
+    let skipped = series.hours.partition_point(|hour| *hour < start).min(series.values.len() - 1);
+    let values = &series.values[skipped..];
+    #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+    let mean = values.iter().sum::<f64>() / values.len() as f64;
+    let at = |hour: f64| y.at((mean + slope.value * (hour - f64::midpoint(start, to))).max(metric.min).min(metric.max));
+    svg.line("slope", (x.at(series.cycles[skipped].into()), at(start)), (PLOT_X.1, at(to)));
 }
 
 /// Returns the indexes of the values to draw. If there are too many values, these are the minimum and the maximum of each interval.

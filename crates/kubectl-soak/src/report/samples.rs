@@ -296,7 +296,7 @@ fn monitor(end: f64) -> MonitorRecord {
         fired: 0,
         width_milliseconds: (end * 1_000.0 / 60.0) as u64,
         buckets: (0..60).map(bucket).collect(),
-        pods: Vec::new(),
+        ..MonitorRecord::default()
     }
 }
 

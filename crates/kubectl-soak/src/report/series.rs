@@ -2,13 +2,9 @@
 
 use std::collections::HashMap;
 
-use chrono::{DateTime, Utc};
-
 use soak_api::{
-    names::reason,
-    records::{CycleRecord, PhaseRecord},
-    status::{Outcome, OutputValue},
-    step::InjectStep,
+    records::{CycleRecord, Measurement},
+    unit::Unit,
 };
 
 /// Maximum number of metrics. Runs have fewer outputs, but tenants can forge records, and the report has statistics and a plot for each metric.
@@ -23,7 +19,10 @@ pub struct Series {
     pub cycles: Vec<u32>,
     /// Start of the cycle for each value, in hours since the first cycle.
     pub hours: Vec<f64>,
+    /// Value of each cycle, or the mean of its values.
     pub values: Vec<f64>,
+    /// All values with their counts, in ascending order. A histogram has many values in each cycle.
+    pub distribution: Vec<(f64, u32)>,
 }
 
 impl Series {
@@ -32,6 +31,32 @@ impl Series {
         let mut values = self.values.clone();
         values.sort_unstable_by(f64::total_cmp);
         values
+    }
+
+    /// Returns the number of values in all cycles.
+    pub fn count(&self) -> u64 {
+        self.distribution.iter().map(|(_, count)| u64::from(*count)).sum()
+    }
+
+    /// Returns whether a cycle has several values.
+    pub fn has_histograms(&self) -> bool {
+        self.count() > self.values.len() as u64
+    }
+
+    /// Returns the `q` quantile of all values by nearest rank, as checks define it.
+    #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+    pub fn quantile(&self, q: f64) -> Option<f64> {
+        let (rank, mut seen) = ((q * self.count() as f64).ceil(), 0.0);
+        let reaches_rank = |(_, count): &&(f64, u32)| {
+            seen += f64::from(*count);
+            seen >= rank
+        };
+        self.distribution.iter().find(reaches_rank).map(|(value, _)| *value)
+    }
+
+    /// Returns the mean of all values.
+    pub fn mean(&self) -> Option<f64> {
+        Measurement::mean_of(&self.distribution)
     }
 
     /// Returns the values by run if the series combines several runs. The numbers of the cycles start again with each run.
@@ -50,74 +75,34 @@ impl Series {
 pub(super) fn unit(metric: &str) -> &'static str {
     match metric.split('.').next() {
         Some("cycle" | "phases") => "s",
-        Some("steps") => soak_api::format::unit_of(metric),
+        Some("steps") => Unit::of_name(metric).symbol(),
         _ => "",
     }
 }
 
-/// Returns all metrics of a run: the durations of successful cycles and phases, then the numeric outputs of finished steps. If a system did
-/// not recover, the time for which the step waited counts as its time to recover.
-///
-/// The status of the run counts values by the same rules.
+/// Returns the measurements of a run by metric: the durations of cycles and of phases, and then the outputs.
 pub fn series(cycles: &[CycleRecord]) -> Vec<Series> {
-    let mut all =
-        SeriesCollection { started_at: cycles.first().map(|cycle| cycle.started_at), ..SeriesCollection::default() };
-    let is_measured = |phase: &PhaseRecord| !phase.was_suspended && !phase.had_outage;
-    for cycle in cycles.iter().filter(|cycle| cycle.outcome == Outcome::Succeeded) {
-        all.add(cycle, "cycle".to_owned(), cycle.seconds.filter(|_| cycle.phases.iter().all(is_measured)));
-    }
-    // The values of an unaffected system would hide those under the fault.
-    let had_effect = |cycle: &CycleRecord| cycle.failure.as_ref().is_none_or(|it| it.reason != reason::NO_EFFECT);
-    for cycle in cycles.iter().filter(|cycle| had_effect(cycle)) {
-        for phase in cycle.phases.iter().filter(|phase| phase.outcome == Outcome::Succeeded && is_measured(phase)) {
-            all.add(cycle, format!("phases.{}", phase.name), phase.seconds);
-        }
-    }
+    let (mut all, mut indexes) = (Vec::<Series>::new(), HashMap::new());
     for cycle in cycles {
-        let steps = cycle.phases.iter().flat_map(|phase| &phase.steps);
-        for step in
-            steps.filter(|step| step.state.has_run() && (had_effect(cycle) || step.outputs.contains_key("injectedAt")))
-        {
-            for (output, value) in &step.outputs {
-                all.add(cycle, format!("steps.{}.outputs.{output}", step.name), value.as_number());
+        let hours = (cycle.started_at - cycles[0].started_at).as_seconds_f64() / 3_600.0;
+        for measurement in cycle.measurements() {
+            let Some(mean) = measurement.mean().filter(|mean| mean.is_finite()) else { continue };
+            if all.len() < MAX_SERIES && !indexes.contains_key(&measurement.metric) {
+                indexes.insert(measurement.metric.clone(), all.len());
+                all.push(Series { name: measurement.metric.clone(), ..Series::default() });
             }
-            if step.reason == reason::NOT_RECOVERED {
-                let times = step.outputs.get("injectedAt").and_then(OutputValue::as_time).zip(step.finished_at);
-                let name = format!("steps.{}.outputs.{}", step.name, InjectStep::TIME_TO_RECOVER);
-                all.add(cycle, name, times.map(|(from, to)| (to - from).as_seconds_f64()));
-            }
+            let Some(series) = indexes.get(&measurement.metric).map(|index| &mut all[*index]) else { continue };
+            series.cycles.push(cycle.cycle);
+            series.hours.push(hours);
+            series.values.push(mean);
+            series.distribution.extend(measurement.values);
         }
     }
-    all.series
-}
-
-#[derive(Default)]
-struct SeriesCollection {
-    started_at: Option<DateTime<Utc>>,
-    series: Vec<Series>,
-    /// Index of each metric in `series` by its name.
-    indexes: HashMap<String, usize>,
-}
-
-impl SeriesCollection {
-    /// Adds a value if there is one.
-    fn add(&mut self, cycle: &CycleRecord, name: String, value: Option<f64>) {
-        let Some(value) = value.filter(|value| value.is_finite()) else { return };
-        let index = match self.indexes.get(&name) {
-            Some(index) => *index,
-            None if self.series.len() < MAX_SERIES => {
-                self.series.push(Series { name: name.clone(), ..Series::default() });
-                self.indexes.insert(name, self.series.len() - 1);
-                self.series.len() - 1
-            }
-            None => return,
-        };
-        let hours = self.started_at.map_or(0.0, |first| (cycle.started_at - first).as_seconds_f64() / 3_600.0);
-        let series = &mut self.series[index];
-        series.cycles.push(cycle.cycle);
-        series.hours.push(hours);
-        series.values.push(value);
+    for series in &mut all {
+        series.distribution.sort_unstable_by(|one, other| one.0.total_cmp(&other.0));
     }
+    all.sort_by_key(|series| (series.name != "cycle", series.name.starts_with("steps.")));
+    all
 }
 
 #[cfg(test)]

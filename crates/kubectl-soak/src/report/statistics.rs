@@ -8,7 +8,7 @@ use super::{
     series::Series,
 };
 use soak_analysis::{
-    Change, Comparison, Direction, Drift, Failures, QuantileInterval, Thresholds, nearest_rank, quantile_interval,
+    Change, Comparison, Direction, Drift, Failures, QuantileInterval, Thresholds, quantile_interval, quantile_shares,
     success_interval,
 };
 use soak_api::{records::Environment, status::CycleCounts};
@@ -35,17 +35,24 @@ fn describe_metric(series: &Series, drift: &Drift) -> Option<MetricReport> {
     let sorted = series.sorted();
     let spread = soak_analysis::spread(&sorted)?;
     let at = |q: f64| {
+        let value = series.quantile(q).unwrap_or_default();
+        if series.has_histograms() {
+            // The values of one cycle resemble each other, so each cycle counts as one value for the interval.
+            let (low, high) = quantile_shares(series.values.len(), q, CONFIDENCE);
+            let end = |share: Option<f64>| series.quantile(share?);
+            return Estimate { value, low: end(low), high: end(high) };
+        }
         let QuantileInterval { low, high } = quantile_interval(&series.values, &sorted, q, CONFIDENCE);
-        Estimate { value: nearest_rank(&sorted, q).unwrap_or_default(), low, high }
+        Estimate { value, low, high }
     };
     let outliers = series.cycles.iter().zip(&series.values).filter(|(_, value)| spread.is_outlier(**value));
     Some(MetricReport {
         name: series.name.clone(),
         unit: series.unit().to_owned(),
-        count: spread.count,
-        mean: spread.mean,
-        min: spread.min,
-        max: spread.max,
+        count: usize::try_from(series.count()).unwrap_or(usize::MAX),
+        mean: series.mean()?,
+        min: series.distribution.first()?.0,
+        max: series.distribution.last()?.0,
         p50: at(0.5),
         p90: at(0.9),
         p95: at(0.95),
@@ -65,8 +72,9 @@ pub(super) fn describe_drift(found: &Drift) -> DriftReport {
             Direction::InsufficientData => DriftDirection::InsufficientData,
         },
         per_hour: found.slope.map(|slope| estimate(&slope)),
+        hours: found.duration,
         growth: found.growth,
-        p_value: found.slope.map(|slope| slope.p_value()),
+        p_value: found.p_value,
         adjusted: found.adjusted,
     }
 }
@@ -133,6 +141,12 @@ pub fn compare(before: &[Series], after: &[Series], significance: f64) -> Vec<Co
     let found = soak_analysis::compare(&pairs, &Thresholds { significance, ..Thresholds::default() });
     let mut rows: Vec<ComparisonReport> =
         names.into_iter().zip(found).map(|(series, it)| comparison_row(series, &it)).collect();
+    // The test uses one value per cycle, but the medians are those of all values, as in the table of metrics.
+    for (row, new) in rows.iter_mut().zip(after) {
+        let median = |series: &Series| series.quantile(0.5).filter(|_| series.has_histograms());
+        row.before = by_name.get(new.name.as_str()).and_then(|old| median(old)).or(row.before);
+        row.after = median(new).or(row.after);
+    }
     let size = |row: &ComparisonReport| row.relative.map_or(0.0, f64::abs);
     let changed = |row: &ComparisonReport| matches!(row.verdict, ChangeVerdict::Higher | ChangeVerdict::Lower);
     let group = |row: &ComparisonReport| (!changed(row)).then_some(row.verdict);
@@ -149,10 +163,11 @@ fn comparison_row(series: &Series, found: &Comparison) -> ComparisonReport {
         count_after: found.count_after,
         before: found.median_before,
         after: found.median_after,
+        mean_before: found.mean_before,
         shift,
         relative: shift
-            .zip(found.median_before.filter(|median| *median != 0.0))
-            .map(|(shift, median)| shift.value / median.abs()),
+            .zip(found.mean_before.filter(|mean| *mean != 0.0))
+            .map(|(shift, mean)| shift.value / mean.abs()),
         superiority: found.superiority,
         p_value: found.p_value,
         adjusted: found.adjusted,

@@ -12,7 +12,7 @@ use super::{
     schema, series,
 };
 use soak_api::{
-    records::{RecordText, RunRef},
+    records::{MonitorRecord, RecordText, RunRef},
     status::{Outcome, OutputValue, PreviousAttempt, RunPhase, StepState},
 };
 use soak_net::results::{RecordPart, StoredRecord};
@@ -72,13 +72,44 @@ fn growing_memory_is_reported_with_time_until_limit() {
     assert!(file(&files, "report.html").contains("shop-1 memory"));
 }
 
+/// Returns the findings of a run with one monitor.
+fn findings_with(monitor: MonitorRecord) -> String {
+    let mut records = run("tonight", SampleOptions::default());
+    records.summary.as_mut().unwrap().monitors = vec![monitor];
+    super::findings::findings(&create_report(&records, None)).join("\n")
+}
+
+#[test]
+fn each_series_of_query_has_own_drift() {
+    let mut monitor = usage_monitor();
+    let pods = std::mem::take(&mut monitor.pods).into_iter();
+    monitor.series = pods.map(|pod| (format!("pod={}", pod.pod), pod.series["memory"].clone())).collect();
+    let found = findings_with(MonitorRecord { name: "rss-bytes".into(), ..monitor });
+    assert!(found.contains("monitors.rss-bytes (pod=shop-0) rises by 48 MiB") && !found.contains("shop-1"), "{found}");
+}
+
+#[test]
+fn restart_hides_no_growth_of_memory() {
+    let mut monitor = usage_monitor();
+    let series = &mut monitor.pods[0].series;
+    let (mut restarts, memory) = (series["memory"].clone(), &mut series.get_mut("memory").unwrap().buckets);
+    for (index, restart) in restarts.buckets.iter_mut().enumerate() {
+        let count = f32::from(index >= 17);
+        (*restart, memory[index]) = ((restart.0, 120, count, count, count), memory[index % 17]);
+        memory[index].0 = restart.0;
+    }
+    series.insert("restarts".into(), restarts);
+    let found = findings_with(monitor);
+    assert!(found.contains("Memory of pod shop-0 grows by 4"), "{found}");
+}
+
 #[test]
 fn short_runs_are_not_reported_as_equal() {
     let short = SampleOptions { cycles: 2, outputs: 1, ..SampleOptions::default() };
     let (report, ..) = render_sample(short, Some(SampleOptions { seed: 3, ..short }));
     assert_eq!(
-        super::format::findings(&report),
-        ["No metric differs significantly from last-week: 5 had too few values."]
+        super::findings::findings(&report)[0],
+        "No metric is proven to differ from last-week: 5 had too few values."
     );
 }
 
@@ -109,7 +140,7 @@ fn failures_with_same_cause_are_grouped() {
 fn failure_is_intermittent_only_if_step_succeeds_afterwards() {
     let finding = |cycles| {
         let report = create_report(&run("tonight", SampleOptions { cycles, ..FAILING }), None);
-        format::findings(&report).into_iter().find(|finding| finding.contains("intermittently"))
+        super::findings::findings(&report).into_iter().find(|finding| finding.contains("intermittently"))
     };
     assert_eq!(finding(7), None);
     assert_eq!(finding(10).unwrap(), "Step verify/check fails intermittently: in 1 of 10 stored cycles.");
@@ -585,7 +616,7 @@ fn forged_outputs_do_not_become_metrics_without_limit() {
 
 /// The status counts values by the same rules (`count.rs` of the engine), so names and counts must match.
 #[test]
-fn series_match_status_counts() {
+fn series_have_durations_of_successes_and_all_outputs() {
     let records = run("tonight", FAILING);
     let found = series(&records.cycles);
     let count = |name: &str| found.iter().find(|series| series.name == name).map_or(0, |series| series.values.len());

@@ -5,18 +5,27 @@ use serde::Serialize;
 
 use super::{series::unit, statistics::SIGNIFICANCE};
 use soak_analysis::{Changes, Search, change_points};
-use soak_api::{criteria::MAX_CHECKS, records::SummaryRecord, status::MAX_METRICS};
+use soak_api::{
+    criteria::MAX_CHECKS,
+    records::SummaryRecord,
+    status::{CheckResult, MAX_METRICS},
+};
 
 /// Name of the success rate. No metric of a run can have this name.
 const SUCCESS_RATE: &str = "successRate";
+/// End of the name of a metric's mean.
+const MEAN: &str = " (mean)";
+/// Width of the narrowest bucket of a distribution, as a share of its values.
+const BUCKET: f64 = 0.02;
 
 /// Changes of one metric over a series of runs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TrendReport {
-    /// Name of the metric, `checks.NAME` or `successRate`. For a metric, the value of a run is its median.
+    /// Name of the metric, `checks.NAME` or `successRate`. For a metric, the value of a run is its median, or its mean if the name ends
+    /// in ` (mean)`.
     pub name: String,
-    /// Unit of the values: `s`, `ms`, `B` for bytes, or empty.
+    /// Unit of the values, as in a report.
     pub unit: String,
     /// Number of runs with this metric.
     pub runs: usize,
@@ -47,38 +56,58 @@ pub struct TrendChange {
     pub p_value: f64,
 }
 
-/// Detects changes of the success rate and of the median of each metric over a series of runs.
+/// Value of a metric in one run.
+#[derive(Clone, Copy)]
+struct Point<'a> {
+    run: &'a SummaryRecord,
+    value: f64,
+    /// Smallest difference that the value can show.
+    resolution: f64,
+}
+
+/// Detects changes of the success rate, of checks, and of the median and the mean of each metric over a series of runs. A mean is
+/// listed only if it has changed and the median has not.
 ///
 /// The significance level of each metric is [`SIGNIFICANCE`] divided by the number of metrics (Bonferroni correction).
 pub fn trend(runs: &[SummaryRecord]) -> Vec<TrendReport> {
     let mut runs: Vec<&SummaryRecord> = runs.iter().collect();
     runs.sort_by_key(|run| run.started_at);
-    let mut all: Vec<(String, Vec<(&SummaryRecord, f64)>)> = Vec::new();
-    let mut add = |name: &str, run, value| match all.iter_mut().find(|(known, _)| known == name) {
-        Some((_, values)) => values.push((run, value)),
-        None => all.push((name.to_owned(), vec![(run, value)])),
-    };
+    let mut all: Vec<(String, Vec<Point<'_>>)> = Vec::new();
     for run in runs {
+        let mut add = |name: &str, value: f64, resolution: f64| {
+            let point = Point { run, value, resolution };
+            match all.iter_mut().find(|(known, _)| known == name) {
+                Some((_, points)) => points.push(point),
+                None => all.push((name.to_owned(), vec![point])),
+            }
+        };
+        let one_cycle = 1.0 / f64::from(run.cycles.succeeded.saturating_add(run.cycles.failed).max(1));
         if let Some(rate) = run.success_rate {
-            add(SUCCESS_RATE, run, rate.rate);
+            add(SUCCESS_RATE, rate.rate, one_cycle);
         }
-        for check in run.checks.iter().take(MAX_CHECKS) {
-            if let Some(value) = check.evidence.value {
-                add(&format!("checks.{}", check.status.name), run, value);
+        for CheckResult { status, evidence } in run.checks.iter().take(MAX_CHECKS) {
+            if let Some(value) = evidence.value {
+                let is_rate = evidence.metric == "cycles";
+                add(&format!("checks.{}", status.name), value, if is_rate { one_cycle } else { BUCKET * value.abs() });
             }
         }
-        for metric in run.metrics.iter().take(MAX_METRICS).filter(|metric| metric.p50.is_finite()) {
-            add(&metric.name, run, metric.p50);
+        for metric in run.metrics.iter().take(MAX_METRICS).filter(|it| it.p50.is_finite() && it.mean.is_finite()) {
+            add(&metric.name, metric.p50, BUCKET.max(2.0 * metric.relative_error) * metric.p50.abs());
+            add(&format!("{}{MEAN}", metric.name), metric.mean, BUCKET * metric.mean.abs());
         }
     }
     #[expect(clippy::cast_precision_loss, reason = "runs have far fewer metrics")]
-    let search = Search { significance: SIGNIFICANCE / all.len() as f64, ..Search::default() };
-    all.into_iter().map(|(name, values)| describe_metric(name, &values, &search)).collect()
+    let significance = SIGNIFICANCE / all.len() as f64;
+    let mut rows: Vec<_> = all.into_iter().map(|(name, points)| describe_metric(name, &points, significance)).collect();
+    // Each mean follows its median.
+    rows.dedup_by(|row, median| row.name.ends_with(MEAN) && (row.changes.is_empty() || !median.changes.is_empty()));
+    rows
 }
 
-fn describe_metric(name: String, runs: &[(&SummaryRecord, f64)], search: &Search) -> TrendReport {
-    let values: Vec<f64> = runs.iter().map(|(_, value)| *value).collect();
-    let found = change_points(&values, search);
+fn describe_metric(name: String, runs: &[Point<'_>], significance: f64) -> TrendReport {
+    let values: Vec<f64> = runs.iter().map(|point| point.value).collect();
+    let resolution = runs.iter().map(|point| point.resolution).fold(f64::INFINITY, f64::min);
+    let found = change_points(&values, &Search { significance, resolution, ..Search::default() });
     let insufficient_data = found == Changes::InsufficientData;
     let points = match found {
         Changes::InsufficientData => Vec::new(),
@@ -88,7 +117,7 @@ fn describe_metric(name: String, runs: &[(&SummaryRecord, f64)], search: &Search
     for (position, point) in points.iter().enumerate() {
         let begin = position.checked_sub(1).and_then(|position| points.get(position)).map_or(0, |point| point.index);
         let end = points.get(position + 1).map_or(values.len(), |point| point.index);
-        let Some((run, _)) = runs.get(point.index) else { continue };
+        let Some(Point { run, .. }) = runs.get(point.index) else { continue };
         changes.push(TrendChange {
             run: run.run.name.clone(),
             index: point.index,
@@ -98,7 +127,14 @@ fn describe_metric(name: String, runs: &[(&SummaryRecord, f64)], search: &Search
             p_value: point.p_value,
         });
     }
-    TrendReport { unit: unit(&name).to_owned(), runs: values.len(), values, insufficient_data, changes, name }
+    TrendReport {
+        unit: unit(name.trim_end_matches(MEAN)).to_owned(),
+        runs: values.len(),
+        values,
+        insufficient_data,
+        changes,
+        name,
+    }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
@@ -142,6 +178,37 @@ mod tests {
         assert_eq!(change.run, "night-12");
         assert!((39.0..41.0).contains(&change.before) && (51.0..53.0).contains(&change.after), "{change:?}");
         assert_eq!((reports[1].runs, reports[1].unit.as_str()), (21, "s"));
+    }
+
+    /// Returns the name of each changed metric, and the index of its first change.
+    fn changes(change_night: impl Fn(usize, &mut SummaryRecord)) -> Vec<(String, usize)> {
+        let mut runs = nightly_runs(&[40.0; 14]);
+        for (night, run) in runs.iter_mut().rev().enumerate() {
+            (run.cycles.succeeded, run.metrics[0].p50, run.metrics[0].mean) = (100, 40.0, 40.0);
+            change_night(night, run);
+        }
+        trend(&runs).into_iter().filter_map(|it| Some((it.name, it.changes.first()?.index))).collect()
+    }
+
+    #[test]
+    fn smallest_possible_difference_is_no_change() {
+        for since in [7, 13] {
+            let is_later = |night: usize| f64::from(night >= since);
+            assert_eq!(changes(|night, run| run.success_rate.as_mut().unwrap().rate -= 0.01 * is_later(night)), []);
+            assert_eq!(changes(|night, run| run.metrics[0].p50 += 0.81 * is_later(night)), []);
+        }
+    }
+
+    #[test]
+    fn collapse_in_last_night_names_that_night() {
+        let found = changes(|night, run| run.success_rate.as_mut().unwrap().rate = if night < 13 { 1.0 } else { 0.5 });
+        assert_eq!(found, [("successRate".to_owned(), 13)]);
+    }
+
+    #[test]
+    fn slower_tail_changes_mean() {
+        let found = changes(|night, run| run.metrics[0].mean = if night < 9 { 40.0 } else { 72.0 });
+        assert_eq!(found, [("phases.activation (mean)".to_owned(), 9)]);
     }
 
     #[test]

@@ -15,16 +15,13 @@ use super::{
 use soak_api::{
     limits,
     records::{CycleRecord, RunRef},
-    status::{Outcome, OutputValue},
-    text::cut,
+    status::Outcome,
 };
 
 /// File name, relative to the directory of the run attempt.
 const SERIES_FILE: &str = "series.jsonl";
 /// Maximum total length of the names of a cycle's metrics, in bytes. The operator doesn't write records with longer names.
 const MAX_NAMES_LENGTH: usize = 256 << 10;
-/// Length to which the name of a step is truncated, in bytes. It is part of the name of each of its metrics.
-const MAX_STEP_NAME: usize = 128;
 
 /// Metrics of one cycle.
 #[derive(Serialize)]
@@ -33,35 +30,28 @@ struct SeriesLine {
     cycle: u32,
     started_at: DateTime<Utc>,
     outcome: Outcome,
-    /// Values by name: `cycle`, `phases.NAME` or `steps.NAME.outputs.OUTPUT`.
+    /// Values by name: `cycle`, `phases.NAME` or `steps.NAME.outputs.OUTPUT`. For several values, this is their mean.
     metrics: BTreeMap<String, f64>,
+    /// Values with their counts, for the metrics that have several values in the cycle.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    histograms: BTreeMap<String, Vec<(f64, u32)>>,
 }
 
 impl SeriesLine {
-    /// Reads the durations of successful phases and the numeric outputs of finished steps. The status counts values by the same rules.
     fn from_record(record: &CycleRecord) -> Self {
-        let succeeded = |outcome: Outcome| outcome == Outcome::Succeeded;
-        let (mut metrics, mut room) = (BTreeMap::new(), MAX_NAMES_LENGTH);
-        if let Some(seconds) = record.seconds.filter(|_| succeeded(record.outcome)) {
-            metrics.insert("cycle".to_owned(), seconds);
-        }
-        for phase in &record.phases {
-            if let Some(seconds) = phase.seconds.filter(|_| succeeded(phase.outcome)) {
-                metrics.insert(format!("phases.{}", phase.name), seconds);
+        let (mut metrics, mut histograms, mut room) = (BTreeMap::new(), BTreeMap::new(), MAX_NAMES_LENGTH);
+        for measurement in record.measurements() {
+            let Some(mean) = measurement.mean() else { continue };
+            room = room.saturating_sub(measurement.metric.len());
+            if room == 0 {
+                break;
             }
-            let ended = phase.steps.iter().filter(|it| it.state.has_run());
-            for step in ended {
-                let name = cut(&step.name, MAX_STEP_NAME);
-                let numbers =
-                    step.outputs.iter().filter_map(|(name, value)| Some((name, OutputValue::as_number(value)?)));
-                let named = numbers.map(|(output, value)| (format!("steps.{name}.outputs.{output}"), value));
-                metrics.extend(named.take_while(|(name, _)| {
-                    room = room.saturating_sub(name.len());
-                    room > 0
-                }));
+            metrics.insert(measurement.metric.clone(), mean);
+            if !matches!(measurement.values[..], [(_, 1)]) {
+                histograms.insert(measurement.metric, measurement.values);
             }
         }
-        Self { cycle: record.cycle, started_at: record.started_at, outcome: record.outcome, metrics }
+        Self { cycle: record.cycle, started_at: record.started_at, outcome: record.outcome, metrics, histograms }
     }
 }
 

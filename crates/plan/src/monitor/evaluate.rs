@@ -59,7 +59,7 @@ impl Subject {
 pub struct SubjectEvaluation {
     pub name: String,
     pub sample: Option<f64>,
-    /// Resource usage of the pod. Only for `podUsage` monitors.
+    /// Samples that are kept for this subject alone, such as the resource usage of a pod.
     pub usage: Option<PodUsage<f64>>,
     /// Indexes of the rules whose conditions are true, with their causes.
     pub matched_rules: Vec<(usize, String)>,
@@ -96,7 +96,7 @@ pub fn evaluate(
 fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> SubjectEvaluation {
     let Subject { name, sample, value } = subject;
     let name = shorten_name(name);
-    let usage = matches!(plan.source, Source::PodUsage(_)).then(|| usage::samples(&name, &value));
+    let mut usage = matches!(plan.source, Source::PodUsage(_)).then(|| usage::samples(&name, &value));
     // Without a response, `response.error` contains the reason.
     let request_error = value["error"].as_str().filter(|_| matches!(plan.source, Source::Http(_))).map(str::to_owned);
     let is_absent = value.is_null();
@@ -109,6 +109,9 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
         Ok(sample) => (sample, None),
         Err(error) => (None, Some(error)),
     };
+    if let Some(sample) = sample.filter(|_| plan.keeps_subjects && !name.is_empty()) {
+        usage.get_or_insert_with(|| usage::subject(&name)).series.insert(usage::VALUE.into(), sample);
+    }
     let has_value = error.is_none();
     let absence = request_error.clone().or_else(|| is_absent.then(|| format!("{name} does not exist")));
     scope.set("value", sample.map_or(Value::Null, Value::from));
@@ -401,7 +404,7 @@ impl MonitorObservation {
         }
         self.pods.record(now.timestamp_millis(), &pods);
         self.new_pods.record(now.timestamp_millis(), &pods);
-        changed |= self.is_checked && !pods.is_empty();
+        changed |= self.is_checked && pods.iter().any(|pod| pod.series.contains_key(usage::RESTARTS));
         changed |= active_conditions.len() != before || self.failed_conditions.as_ref() != Some(&failed_conditions);
         for (key, condition) in std::mem::replace(&mut self.active_conditions, active_conditions) {
             let fires = self.hold_durations.get(key.0).is_some_and(|hold| condition.until - condition.since >= *hold);

@@ -9,4 +9,4 @@ pub use evaluate::{
 };
 pub use plan::{MonitorPlan, RulePlan, Source, parse};
 pub(crate) use usage::RESOURCES;
-pub use usage::{MAX_PODS, PodSeries, RESTARTS};
+pub use usage::{MAX_PODS, PodSeries, RESTARTS, VALUE};

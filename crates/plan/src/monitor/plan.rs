@@ -110,6 +110,8 @@ pub struct MonitorPlan {
     pub rules: Vec<RulePlan>,
     /// Whether a check or a condition of the run reads the samples.
     pub is_checked: bool,
+    /// Whether the samples of each object or time series are kept separately, in addition to those of all together.
+    pub keeps_subjects: bool,
 }
 
 impl MonitorPlan {
@@ -239,7 +241,16 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         severity: Severity::Warning,
         policy: AlertPolicy::Record,
     });
-    Ok(MonitorPlan { name: name.clone(), cluster: cluster.clone(), interval, source, value, rules, is_checked: false })
+    Ok(MonitorPlan {
+        name: name.clone(),
+        cluster: cluster.clone(),
+        interval,
+        source,
+        value,
+        rules,
+        is_checked: false,
+        keeps_subjects: false,
+    })
 }
 
 fn parse_rule(rule: &AlertRule, variables: &VariableNames, path: &str) -> Result<RulePlan, PlanError> {

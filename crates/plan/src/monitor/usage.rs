@@ -1,4 +1,4 @@
-//! Resource usage of pods, with one series for each pod and resource.
+//! Samples of single subjects: one series for each resource of a pod, and for each object or time series of a monitor.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -14,6 +14,8 @@ const MAX_UID_BYTES: usize = 64;
 pub const MAX_PODS: usize = 16;
 /// Resource that counts the restarts since the creation of a pod.
 pub const RESTARTS: &str = "restarts";
+/// Name of the series with the samples of the monitor itself.
+pub const VALUE: &str = "value";
 /// Resources with a series. The variable `usage` has fields with the same names.
 pub(crate) const RESOURCES: [&str; 4] = ["cpu", "memory", "disk", RESTARTS];
 
@@ -28,6 +30,13 @@ pub(super) fn samples(name: &str, usage: &Value) -> PodUsage<f64> {
         memory_limit: usage["memoryLimit"].as_f64().map(|bytes| bytes as u64),
         series: RESOURCES.iter().filter_map(sample).collect(),
     }
+}
+
+/// Returns a subject that is not a pod, without samples. Only its name identifies it.
+pub(super) fn subject(name: &str) -> PodUsage<f64> {
+    let digest = soak_api::records::digest(name);
+    let uid = digest[digest.len() - 16..].to_owned();
+    PodUsage { pod: name.to_owned(), uid, created_at: None, memory_limit: None, series: BTreeMap::new() }
 }
 
 /// Series of the pods of one monitor. If there are more than [`MAX_PODS`], the pods with the latest samples are kept.

@@ -3,16 +3,13 @@
 use chrono::NaiveDate;
 use serde_json::Value;
 
-use super::{PhasePlan, PlanError};
-use crate::{
-    expr::parse_quantity,
-    monitor::{MonitorPlan, RESOURCES, Source},
-};
+use super::{PhasePlan, PlanError, thresholds::Scale};
+use crate::monitor::{MonitorPlan, RESOURCES, Source};
 use soak_analysis::Range;
 use soak_api::{
-    Duration,
     criteria::{AcceptedRegression, Check, Statistic},
-    format, text,
+    text,
+    unit::Unit,
 };
 
 /// Metric that stands for one check per phase.
@@ -56,8 +53,9 @@ impl MetricSource {
 pub struct MetricPlan {
     pub name: String,
     pub source: MetricSource,
-    /// Unit of the samples, see [`format::value`].
-    pub unit: &'static str,
+    pub unit: Unit,
+    /// Whether the operator takes the samples, so that their unit is certain.
+    has_fixed_unit: bool,
 }
 
 /// Parsed accepted regression.
@@ -77,11 +75,13 @@ pub struct CheckPlan {
     /// Divisor of a ratio.
     pub per: Option<MetricPlan>,
     pub statistic: Statistic,
-    /// Unit of the statistic, see [`format::value`].
+    /// [Symbol](Unit::symbol) of the unit of the statistic.
     pub unit: &'static str,
     pub range: Range,
     pub min_samples: u64,
     pub accepted: Option<AcceptedPlan>,
+    /// Warning about a threshold that can mean something else than intended.
+    pub warning: Option<PlanError>,
 }
 
 /// Parts of a run that have metrics.
@@ -104,9 +104,13 @@ impl Metrics<'_> {
     }
 
     fn parse_single(self, check: &Check, name: String, metric: &str, path: &str) -> Result<CheckPlan, PlanError> {
-        let Check { name: _, metric: _, per, statistic, min, max, min_samples, accept } = check;
+        let Check { name: _, metric: _, per, statistic, unit: explicit_unit, min, max, min_samples, accept } = check;
         let invalid = |field: &str, problem: &str| PlanError::new(format!("{path}.{field}"), problem);
-        let metric = self.find(metric).map_err(|problem| invalid("metric", &problem))?;
+        let mut metric = self.find(metric).map_err(|problem| invalid("metric", &problem))?;
+        if metric.has_fixed_unit && explicit_unit.is_some_and(|unit| unit != metric.unit) {
+            return Err(invalid("unit", &format!("must be {:?} or unset for {}", metric.unit, metric.name)));
+        }
+        metric.unit = explicit_unit.unwrap_or(metric.unit);
         let per = per.as_deref().map(|per| self.find(per)).transpose().map_err(|problem| invalid("per", &problem))?;
         if per.is_some() != (*statistic == Statistic::Ratio) {
             return Err(invalid("per", "must be set for the statistic Ratio, and only for it"));
@@ -117,22 +121,33 @@ impl Metrics<'_> {
             return Err(invalid("statistic", problem));
         }
         let is_percentage = |threshold: &Value| threshold.as_str().is_some_and(|text| text.ends_with('%'));
-        let unit = match statistic {
-            Statistic::FailureRate | Statistic::TransientFailureRate | Statistic::Change => "%",
-            Statistic::GrowthPerHour => metric.unit,
-            _ if per.is_none() && !metric.unit.is_empty() => metric.unit,
-            _ if min.iter().chain(max).any(is_percentage) => "%",
-            _ => "",
+        let is_rate = matches!(statistic, Statistic::FailureRate | Statistic::TransientFailureRate | Statistic::Change);
+        let has_unit = per.is_none() && metric.unit != Unit::Number || *statistic == Statistic::GrowthPerHour;
+        let needs_percentage = is_rate || !has_unit && min.iter().chain(max).any(is_percentage);
+        let unit = if needs_percentage {
+            Unit::Fraction
+        } else if has_unit {
+            metric.unit
+        } else {
+            Unit::Number
         };
-        let unlimited = Range { min: f64::NEG_INFINITY, max: f64::INFINITY };
-        let range = parse_range([min, max], unlimited, unit, path)?;
+        let scale = Scale { unit, needs_percentage };
+        let range = scale.parse_range([min, max], Range { min: f64::NEG_INFINITY, max: f64::INFINITY }, path)?;
         if let Some(problem) = self.explain_unreachable_max(&metric.source, *statistic, range.max) {
             return Err(invalid("max", &problem));
         }
         let accepted =
-            accept.as_ref().map(|it| parse_accepted(it, range, unit, &format!("{path}.accept"))).transpose()?;
+            accept.as_ref().map(|it| parse_accepted(it, range, scale, &format!("{path}.accept"))).transpose()?;
+        let is_certain =
+            is_rate || per.is_some() || explicit_unit.is_some() || metric.has_fixed_unit && metric.unit == Unit::Number;
+        let accepted_thresholds = accept.iter().flat_map(|it| [("accept.min", &it.min), ("accept.max", &it.max)]);
+        let mut thresholds =
+            [("min", min), ("max", max)].into_iter().chain(accepted_thresholds).filter(|_| !is_certain);
+        let warning =
+            thresholds.find_map(|(field, it)| Some(invalid(field, &scale.doubt(it.as_ref()?, &metric.name)?)));
         let min_samples = min_samples.unwrap_or(statistic.min_samples()).into();
-        Ok(CheckPlan { name, metric, per, statistic: *statistic, unit, range, min_samples, accepted })
+        let (statistic, unit) = (*statistic, unit.symbol());
+        Ok(CheckPlan { name, metric, per, statistic, unit, range, min_samples, accepted, warning })
     }
 
     /// Returns the metric with a name, or why it doesn't exist.
@@ -144,22 +159,22 @@ impl Metrics<'_> {
         let parts: Vec<&str> = name.splitn(3, '.').collect();
         let output = name.strip_prefix("steps.").and_then(|rest| rest.rsplit_once(".outputs."));
         let monitor = |name| find_named("monitor", name, self.monitors.iter(), |it| &it.name);
-        let (source, unit) = match (&parts[..], output) {
-            (["cycles"], _) => (MetricSource::Outcomes, ""),
-            (["cycle"], _) => (MetricSource::Cycle, "s"),
+        let (source, fixed_unit) = match (&parts[..], output) {
+            (["cycles"], _) => (MetricSource::Outcomes, Some(Unit::Number)),
+            (["cycle"], _) => (MetricSource::Cycle, Some(Unit::Seconds)),
             (&["phases", phase], _) => {
                 find_named("phase", phase, self.phases.iter(), |it| &it.name)?;
-                (MetricSource::Phase(phase.into()), "s")
+                (MetricSource::Phase(phase.into()), Some(Unit::Seconds))
             }
             (_, Some((step, output))) => {
                 find_named("step", step, self.phases.iter().flat_map(|phase| &phase.steps), |it| &it.path)?;
-                (MetricSource::Output { step: step.into(), name: output.into() }, format::unit_of(output))
+                (MetricSource::Output { step: step.into(), name: output.into() }, None)
             }
             (&["monitors", name], _) => {
                 let unit = match monitor(name)? {
-                    MonitorPlan { source: Source::Http(_), value: None, .. } => "ms",
-                    MonitorPlan { source: Source::PodUsage(_), value: None, .. } => "B",
-                    _ => format::unit_of(name),
+                    MonitorPlan { source: Source::Http(_), value: None, .. } => Some(Unit::Milliseconds),
+                    MonitorPlan { source: Source::PodUsage(_), value: None, .. } => Some(Unit::Bytes),
+                    _ => None,
                 };
                 (MetricSource::Monitor(name.into()), unit)
             }
@@ -168,8 +183,8 @@ impl Metrics<'_> {
                     return Err(format!("must be monitors.{name}, because only podUsage monitors have resources"));
                 }
                 find_named("resource", resource, RESOURCES.iter(), |it| it)?;
-                let unit = if matches!(resource, "memory" | "disk") { "B" } else { "" };
-                (MetricSource::Usage { monitor: name.into(), resource: resource.into() }, unit)
+                let unit = if matches!(resource, "memory" | "disk") { Unit::Bytes } else { Unit::Number };
+                (MetricSource::Usage { monitor: name.into(), resource: resource.into() }, Some(unit))
             }
             _ => {
                 return Err(
@@ -179,7 +194,8 @@ impl Metrics<'_> {
                 );
             }
         };
-        Ok(MetricPlan { name: name.into(), source, unit })
+        let unit = fixed_unit.unwrap_or_else(|| Unit::of_name(name));
+        Ok(MetricPlan { name: name.into(), source, unit, has_fixed_unit: fixed_unit.is_some() })
     }
 
     /// Returns why a check of response times could not fail, even if the server never responds.
@@ -232,7 +248,7 @@ fn find_named<'a, T>(
 fn parse_accepted(
     accept: &AcceptedRegression,
     usual: Range,
-    unit: &str,
+    scale: Scale,
     path: &str,
 ) -> Result<AcceptedPlan, PlanError> {
     let AcceptedRegression { reason, until, min, max } = accept;
@@ -241,44 +257,6 @@ fn parse_accepted(
     Ok(AcceptedPlan {
         reason: text::cut(reason, text::MESSAGE),
         until,
-        range: parse_range([min, max], usual, unit, path)?,
+        range: scale.parse_range([min, max], usual, path)?,
     })
-}
-
-fn parse_range([min, max]: [&Option<Value>; 2], default: Range, unit: &str, path: &str) -> Result<Range, PlanError> {
-    if min.is_none() && max.is_none() {
-        return Err(PlanError::new(path, "min or max is required"));
-    }
-    let parse = |threshold: &Option<Value>, field: &str, default: f64| {
-        let parsed = threshold.as_ref().map_or(Ok(default), |threshold| parse_threshold(threshold, unit));
-        parsed.map_err(|expected| PlanError::new(format!("{path}.{field}"), format!("must be {expected}")))
-    };
-    let range = Range { min: parse(min, "min", default.min)?, max: parse(max, "max", default.max)? };
-    if range.min > range.max {
-        return Err(PlanError::new(format!("{path}.min"), "must not be larger than max"));
-    }
-    Ok(range)
-}
-
-/// Returns a threshold in the unit of its check, or the accepted values. The unit decides whether `5m` is five minutes or 0.005.
-fn parse_threshold(threshold: &Value, unit: &str) -> Result<f64, &'static str> {
-    let text = threshold.as_str().unwrap_or_default();
-    let number = threshold.as_f64().or_else(|| text.parse().ok());
-    let (value, expected) = match unit {
-        // A number such as 5 would mean 500 %, so the check could never fail.
-        "%" => {
-            let share = text.strip_suffix('%').and_then(|percent| format!("{}e-2", percent.trim()).parse().ok());
-            (share.or(number.filter(|number| *number == 0.0)), "a percentage such as 5%")
-        }
-        "s" | "ms" => {
-            let duration = text.parse::<Duration>().ok().map(|it| it.as_std() * if unit == "s" { 1 } else { 1_000 });
-            (number.or(duration.map(|it| it.as_secs_f64())), "a duration such as 2s or 1500ms")
-        }
-        "B" => (number.or_else(|| parse_quantity(text)), "a quantity such as 10Mi"),
-        _ => (
-            number.or_else(|| parse_quantity(text)),
-            "a number or a quantity; a duration requires a metric whose name ends in Seconds or Milliseconds",
-        ),
-    };
-    value.filter(|value: &f64| value.is_finite()).ok_or(expected)
 }

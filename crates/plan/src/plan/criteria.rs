@@ -1,16 +1,22 @@
 //! Parsed success criteria.
 
 use super::{
-    CheckPlan, PhasePlan, PlanError, StepPlan,
+    CheckPlan, MetricSource, PhasePlan, PlanError, StepPlan,
     checks::Metrics,
     parse_fraction,
     references::{KnownNames, check_unique},
 };
-use crate::{expr::Condition, monitor::MonitorPlan};
+use crate::{
+    expr::Condition,
+    monitor::{MonitorPlan, Source},
+};
 use soak_api::{
     SoakRunSpec,
     criteria::{Baseline, Coverage, Criteria, EarlyStop, MAX_CHECKS, MAX_COVERAGE, Statistic},
 };
+
+/// Maximum number of `promql` monitors whose time series the status keeps only for the report.
+const MAX_UNCHECKED_QUERIES: usize = 4;
 
 /// Parsed success criteria.
 #[derive(Clone, Debug)]
@@ -40,6 +46,13 @@ impl CriteriaPlan {
         !self.checks.is_empty() || !self.coverage.is_empty()
     }
 
+    /// Returns the warnings about thresholds. The checks of `phases.*` share one.
+    pub fn warnings(&self) -> Vec<&PlanError> {
+        let mut warnings: Vec<_> = self.checks.iter().filter_map(|check| check.warning.as_ref()).collect();
+        warnings.dedup_by_key(|warning| &warning.path);
+        warnings
+    }
+
     /// Parses the criteria, and marks the monitors whose samples they need.
     pub(super) fn parse(
         spec: &SoakRunSpec,
@@ -50,8 +63,16 @@ impl CriteriaPlan {
         let Criteria { min_success_rate, confidence, early_stop, checks: _, coverage: _, baseline } = &spec.criteria;
         let checks = parse_checks(&spec.criteria, Metrics { phases, monitors })?;
         check_baseline(spec)?;
+        let mut unchecked_queries = 0;
         for monitor in monitors {
             monitor.is_checked |= checks.iter().any(|check| check.metric.source.monitor() == Some(&monitor.name));
+            let source = MetricSource::Monitor(monitor.name.clone());
+            monitor.keeps_subjects =
+                checks.iter().any(|check| check.statistic == Statistic::GrowthPerHour && check.metric.source == source);
+            if !monitor.keeps_subjects && matches!(monitor.source, Source::Promql(_)) {
+                unchecked_queries += 1;
+                monitor.keeps_subjects = unchecked_queries <= MAX_UNCHECKED_QUERIES;
+            }
         }
         let parsed = Self {
             min_success_rate: parse_fraction(min_success_rate.as_deref(), "spec.criteria.minSuccessRate")?,

@@ -1,0 +1,98 @@
+//! Growth of a series per hour, and its comparison with thresholds.
+
+#![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
+
+use crate::{
+    Bucket, Measurement, Range, Series, Verdict,
+    drift::MIN_VALUES,
+    rise::{Excuse, Rise},
+};
+
+const MILLISECONDS_PER_HOUR: f64 = 3_600_000.0;
+/// Share of the mean by which the last samples must exceed all earlier ones to prevent a success. Noisy samples need more.
+const SURGE: f64 = 0.25;
+
+/// Thresholds for a statistic, and the certainty that its verdict needs.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Goal {
+    pub range: Range,
+    pub confidence: f64,
+    /// Whether a success needs the whole interval within the range.
+    pub needs_proof: bool,
+}
+
+/// Growth of a series in the part that has the worst verdict.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Growth {
+    pub per_hour: Measurement,
+    pub verdict: Verdict,
+    /// Length of that part in hours, which ends with the series. `None` if it is the whole series.
+    pub hours: Option<f64>,
+    pub excuse: Option<Excuse>,
+    /// Most extreme of the last samples, if it prevents a success. A mean hides a leak that started only a few samples ago.
+    pub surge: Option<f64>,
+}
+
+/// Returns the growth of a series, or `None` for fewer than ten samples or four time intervals.
+pub fn growth(series: &Series, goal: Goal) -> Option<Growth> {
+    growth_of(series.buckets(), None, series.width(), goal)
+}
+
+/// Returns the growth of time intervals of `width` milliseconds. The series ends during `partial`, so only its extremes count.
+pub(crate) fn growth_of(buckets: &[Bucket], partial: Option<&Bucket>, width: u64, goal: Goal) -> Option<Growth> {
+    let (hours, means) = points(buckets, width)?;
+    // A lower threshold is an upper one for the negated values.
+    let judge = |(sign, threshold): (f64, f64)| {
+        let values: Vec<f64> = means.iter().map(|mean| sign * mean).collect();
+        let rise = Rise::new(&hours, &values, sign * threshold, goal.confidence)?;
+        let (verdict, window) = rise.worst();
+        let confidence = rise.confidence(window);
+        let per_hour = Measurement::new(threshold + sign * window.excess.value, Some(window.excess), confidence);
+        let surge = find_surge(buckets, partial, sign, sign * threshold * width as f64 / MILLISECONDS_PER_HOUR);
+        let surge = surge.filter(|_| verdict == Verdict::Passed);
+        let lacks_proof =
+            goal.needs_proof && window.excess.interval(confidence).1 > 0.0 && window.excuse != Some(Excuse::Negligible);
+        let has_doubt = verdict == Verdict::Passed && (surge.is_some() || lacks_proof);
+        let verdict = if has_doubt { Verdict::Inconclusive } else { verdict };
+        Some(Growth { per_hour, verdict, hours: window.duration, excuse: window.excuse, surge })
+    };
+    let thresholds = [(-1.0, goal.range.min), (1.0, goal.range.max)].into_iter().filter(|(_, it)| it.is_finite());
+    thresholds.filter_map(judge).max_by_key(|growth| growth.verdict.severity())
+}
+
+/// Returns the time in hours and the mean of each time interval, or `None` for too few samples. An interval at either end that is less than
+/// half full joins its neighbor, because its mean has more noise.
+pub(crate) fn points(buckets: &[Bucket], width: u64) -> Option<(Vec<f64>, Vec<f64>)> {
+    if buckets.iter().map(|it| it.count as usize).sum::<usize>() < MIN_VALUES {
+        return None;
+    }
+    let full = buckets.iter().map(|it| f64::from(it.count)).sum::<f64>() / buckets.len() as f64;
+    let first = buckets.first().map_or(0, |it| it.index);
+    let mut points: Vec<[f64; 3]> =
+        buckets.iter().map(|it| [it.index.abs_diff(first) as f64, it.mean.into(), it.count.into()]).collect();
+    // The samples of the last interval are at its start, and those of the first one at its end.
+    for toward_others in [-1.0, 1.0] {
+        if let [.., neighbor, end] = &mut points[..] {
+            end[0] += toward_others * (1.0 - end[2] / neighbor[2]).max(0.0) / 2.0;
+            if end[2] < full / 2.0 {
+                let count = neighbor[2] + end[2];
+                let mean = |part: usize| (neighbor[part] * neighbor[2] + end[part] * end[2]) / count;
+                *neighbor = [mean(0), mean(1), count];
+                points.pop();
+            }
+        }
+        points.reverse();
+    }
+    Some(points.into_iter().map(|[index, mean, _]| (index * width as f64 / MILLISECONDS_PER_HOUR, mean)).unzip())
+}
+
+/// Returns the extreme of the last two time intervals if it is far beyond all earlier samples. `allowed` is the growth per interval.
+fn find_surge(buckets: &[Bucket], partial: Option<&Bucket>, sign: f64, allowed: f64) -> Option<f64> {
+    let (earlier, last) = buckets.split_last_chunk::<2>()?;
+    let extreme = |it: &Bucket| if sign > 0.0 { f64::from(it.max) } else { -f64::from(it.min) };
+    let (before, now) =
+        (earlier.iter().map(extreme).reduce(f64::max)?, last.iter().chain(partial).map(extreme).reduce(f64::max)?);
+    let level = earlier.iter().map(|it| sign * f64::from(it.mean)).sum::<f64>() / earlier.len() as f64;
+    let intervals = partial.unwrap_or(&last[1]).index.abs_diff(earlier.last()?.index) as f64;
+    (now - before > (SURGE * level.abs()).max(before - level) + allowed.max(0.0) * intervals).then_some(sign * now)
+}

@@ -1,0 +1,74 @@
+//! Key findings of a report, one sentence each.
+
+use super::{
+    document::{BaselineReport, ChangeVerdict, MonitorReport, Report},
+    format::{self, has_changed},
+};
+use soak_api::criteria::Statistic;
+
+/// Maximum number of findings of each kind.
+const MAX_FINDINGS: usize = 5;
+
+/// Returns the drifts that have failed a check, and then the warnings, changes, intermittent failures, other drifts and correlations.
+pub(super) fn findings(report: &Report) -> Vec<String> {
+    let (causes, drifts): (Vec<_>, Vec<_>) = drifts(report).partition(|(metric, _)| report.has_failed(metric));
+    let sentences = |all: Vec<(String, String)>| all.into_iter().map(|(_, sentence)| sentence).take(2 * MAX_FINDINGS);
+    let mut found: Vec<String> = sentences(causes).chain(format::missing_faults(report).take(MAX_FINDINGS)).collect();
+    found.extend(report.monitors_without_samples.iter().take(MAX_FINDINGS).map(|name| {
+        format!("Warning: the monitor {name} had no sample. If you expected some, check its query or selector.")
+    }));
+    if report.cycles_with_outage > 0 {
+        found.push(format!(
+            "The operator was down or its requests failed in {} of {} stored cycles. Statistics ignore the affected durations.",
+            report.cycles_with_outage, report.stored
+        ));
+    }
+    found.extend(report.baseline.iter().flat_map(|baseline| changes(report, baseline)));
+    found.extend(report.steps.iter().filter(|step| step.intermittent).take(3).map(|it| {
+        format!("Step {}/{} fails intermittently: in {} of {} stored cycles.", it.phase, it.step, it.failed, it.ended)
+    }));
+    found.extend(sentences(drifts));
+    found.extend(report.correlations.iter().take(3).map(|it| {
+        format!(
+            "Failures correlate with the {}: {} of {} with {}, {} of {} without.",
+            it.on, it.failed, it.trials, it.group, it.other_failed, it.other_trials
+        )
+    }));
+    found
+}
+
+/// Returns the metric and the sentence of each drift that no check has allowed.
+fn drifts(report: &Report) -> impl Iterator<Item = (String, String)> {
+    let usage = report.usage.iter().map(|it| (format!("monitors.{}.{}", it.monitor, it.resource), format::growth(it)));
+    let metrics = report.metrics.iter().map(|it| {
+        (it.name.clone(), format::describe_drift(&it.drift, &it.unit).map(|drift| format!("{} {drift}", it.name)))
+    });
+    let monitors = report.monitors.iter().map(|MonitorReport { monitor, series, unit, drift }| {
+        let series = if series.is_empty() { String::new() } else { format!(" ({series})") };
+        let sentence = format::describe_drift(drift, unit).map(|drift| format!("monitors.{monitor}{series} {drift}"));
+        (format!("monitors.{monitor}"), sentence)
+    });
+    let found = usage.chain(metrics).chain(monitors).filter_map(|(metric, text)| Some((metric, text? + ".")));
+    found.filter(|(metric, _)| !report.allows(metric, Statistic::GrowthPerHour))
+}
+
+/// Describes the changed metrics. If there are none, says how many could be judged.
+fn changes(report: &Report, baseline: &BaselineReport) -> Vec<String> {
+    let has_change_check = report.checks.iter().any(|it| it.evidence.statistic == Some(Statistic::Change));
+    if baseline.metrics.iter().any(has_changed) || has_change_check {
+        let rows = baseline.metrics.iter().filter(|row| !report.allows(&row.name, Statistic::Change));
+        return rows.filter_map(|row| format::describe_change(row, &baseline.run.name)).take(MAX_FINDINGS).collect();
+    }
+    let parts = [
+        (ChangeVerdict::Same, "changed by less than 5 %"),
+        (ChangeVerdict::Unclear, "could not be judged"),
+        (ChangeVerdict::InsufficientData, "had too few values"),
+    ];
+    let parts = parts.into_iter().filter_map(|(verdict, what)| {
+        let count = baseline.metrics.iter().filter(|row| row.verdict == verdict).count();
+        (count > 0).then(|| format!("{count} {what}"))
+    });
+    let parts = Some(parts.collect::<Vec<_>>().join(", ")).filter(|it| !it.is_empty());
+    let parts = parts.map(|it| format!(": {it}")).unwrap_or_default();
+    vec![format!("No metric is proven to differ from {}{parts}.", baseline.run.name)]
+}
