@@ -30,3 +30,4 @@ mod steps;
 #[path = "../support/mod.rs"]
 mod support;
 mod templates;
+mod verdicts;
