@@ -20,6 +20,13 @@ groups:
         annotations:
           summary: "The operator fails to revert the faults of {{ $value }} injections."
           action: "Run `kubectl get failureinjections --all-namespaces`. Describe each injection with the phase Reverting or the reason LeftBehind."
+      # The operator usually finds such a status before the first scrape, so `increase` would miss it.
+      - alert: SoakStatusUnreadable
+        expr: sum by (kind) (soak_unreadable_statuses_total) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Since its start, the operator has failed to parse the status of a {{ $labels.kind }}. A fault can remain active."
+          action: "Run `kubectl get events --all-namespaces --field-selector reason=StatusUnreadable`, and correct the cause. A restart of the operator resets the alert."
       - alert: SoakScheduleFails
         expr: soak_schedule_consecutive_failures >= 3
         labels: {severity: warning}

@@ -57,6 +57,9 @@ pub(super) trait CachedObject:
 
     /// Returns the state of the spec and the status.
     fn content(&self) -> &Content;
+
+    /// Returns why the status can't be parsed, or `None` if it is valid or missing.
+    fn status_error(&self) -> Option<String>;
 }
 
 /// Returns a function that counts the content of a watched object towards the memory of its namespace, before `store` caches it.

@@ -125,6 +125,10 @@ where
     fn content(&self) -> &Content {
         &self.content
     }
+
+    fn status_error(&self) -> Option<String> {
+        self.status_error.as_deref().map(str::to_owned)
+    }
 }
 
 impl<K: Resource> Resource for Cached<K> {

@@ -244,6 +244,10 @@ impl CachedObject for CachedRun {
     fn content(&self) -> &Content {
         &self.content
     }
+
+    fn status_error(&self) -> Option<String> {
+        serde_json::from_str::<Option<SoakRunStatus>>(&self.status).err().map(|error| error.to_string())
+    }
 }
 
 /// Short specs of the cached runs. Runs with equal specs share one string.

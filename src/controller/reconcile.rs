@@ -410,11 +410,12 @@ async fn run_guarded(
 
 /// Reports an object that is too large or doesn't match the schema. The operator ignores it until it changes, because
 /// no field is reliable, including the status.
-pub(super) fn report_invalid<K: Resource<DynamicType = ()>>(
-    ctx: &ControllerContext,
-    object: &K,
-    error: &dyn Display,
-) -> Action {
+pub(super) fn report_invalid<K: CachedObject>(ctx: &ControllerContext, object: &K, error: &dyn Display) -> Action {
+    ctx.metrics.record_reconcile_error(ErrorClass::Terminal);
+    if let Some(cause) = object.status_error() {
+        report_unreadable_status(ctx, object, &cause);
+        return Action::AwaitChange;
+    }
     let ObjectMeta { namespace, name, .. } = object.meta();
     // The error can quote a long value.
     let error = text::cut(&error.to_string(), MAX_ERROR);
@@ -422,8 +423,18 @@ pub(super) fn report_invalid<K: Resource<DynamicType = ()>>(
     let message = format!("Ignored until it changes: {error}");
     let note = ObjectEvent { type_: ObjectEventType::Warning, reason: event::INVALID_SPEC.into(), message };
     ctx.events.record(object.object_ref(&()), note);
-    ctx.metrics.record_reconcile_error(ErrorClass::Terminal);
     Action::AwaitChange
+}
+
+/// Reports a status that the operator can't parse. The object can have an active fault, so administrators need a metric to alert on.
+pub(super) fn report_unreadable_status<K: CachedObject>(ctx: &ControllerContext, object: &K, cause: &str) {
+    let ObjectMeta { namespace, name, .. } = object.meta();
+    let error = text::cut(cause, MAX_ERROR);
+    warn!(namespace, kind = %K::kind(&()), name, error, "failed to parse a status");
+    ctx.metrics.record_unreadable_status::<K>();
+    let message = format!("Failed to parse the status: {error}");
+    let note = ObjectEvent { type_: ObjectEventType::Warning, reason: event::STATUS_UNREADABLE.into(), message };
+    ctx.events.record(object.object_ref(&()), note);
 }
 
 /// Returns the result of a status write for the metrics.

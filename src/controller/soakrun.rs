@@ -28,7 +28,7 @@ use soak_api::{
     SoakRun, SoakRunSpec,
     limits::{MAX_TREE, tree_bytes},
     names::reason,
-    status::{RunPhase, SoakRunStatus},
+    status::{CheckpointError, RunPhase, SoakRunStatus},
 };
 use soak_engine::Decision;
 use soak_net::{
@@ -145,6 +145,13 @@ async fn reconcile_run(
             }
         },
     };
+    if let Some(error) = run.status.as_ref().and_then(|status| status.checkpoint_error.as_ref()) {
+        let cause = match error {
+            CheckpointError::Newer(_) => "a newer version of the operator has written the checkpoint",
+            CheckpointError::Unreadable => "the checkpoint is missing or damaged",
+        };
+        reconcile::report_unreadable_status(ctx, cached, cause);
+    }
     let section = run.status.as_ref().and_then(|status| status.current_section.as_ref());
     let span = info_span!(
         "reconcile",

@@ -35,6 +35,9 @@ const FINAL_INJECTION_PHASES: [&str; 3] = ["Recovered", "Failed", "Skipped"];
 /// Kinds of watches that can restart.
 const WATCHES: [&str; 3] = ["pods", "secret", "shared"];
 
+/// Kinds of the operator's resources.
+const KINDS: [&str; 4] = ["FailureInjection", "SoakRun", "SoakSchedule", "SoakTemplate"];
+
 /// Maximum numbers of exported series. Namespaces share the limits for runs, schedules and histograms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
@@ -118,6 +121,7 @@ pub struct Metrics {
     reconcile_errors: IntCounterVec,
     queue_depth: IntGauge,
     status_writes: IntCounterVec,
+    unreadable_statuses: IntCounterVec,
     watch_restarts: IntCounterVec,
     injections_active: IntGauge,
     injections_revert_failed: IntGauge,
@@ -178,6 +182,11 @@ impl Metrics {
                 IntGauge::new("soak_reconcile_queue_depth", "Number of runs that wait for a reconcile."),
             ),
             status_writes: counters("soak_status_writes_total", "Total number of status writes by result.", "result"),
+            unreadable_statuses: counters(
+                "soak_unreadable_statuses_total",
+                "Total number of reconciles that could not parse the status of their object, by kind of object.",
+                "kind",
+            ),
             watch_restarts: counters("soak_watch_restarts_total", "Total number of watch restarts by kind.", "kind"),
             injections_active: register(
                 &registry,
@@ -209,6 +218,9 @@ impl Metrics {
         }
         for phase in FINAL_INJECTION_PHASES {
             metrics.injections.with_label_values(&[phase]);
+        }
+        for kind in KINDS {
+            metrics.unreadable_statuses.with_label_values(&[kind]);
         }
         for kind in WATCHES {
             metrics.watch_restarts.with_label_values(&[kind]);
@@ -317,6 +329,11 @@ impl Metrics {
     /// Counts a status write.
     pub fn record_status_write(&self, result: StatusWrite) {
         self.status_writes.with_label_values(&[result.as_str()]).inc();
+    }
+
+    /// Counts a status that the operator can't parse.
+    pub fn record_unreadable_status<K: kube::Resource<DynamicType = ()>>(&self) {
+        self.unreadable_statuses.with_label_values(&[K::kind(&())]).inc();
     }
 
     /// Sets the number of active injections, and of injections whose revert fails.

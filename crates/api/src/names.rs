@@ -2,7 +2,7 @@
 //!
 //! Dashboards, GitOps health checks and scripts compare these names, so they change only with the API version.
 
-/// Declares constants, and lists them with their descriptions in `ALL`. The reference contains these lists.
+/// Declares constants, and lists them with their descriptions in `ALL` for the reference and the tests of releases.
 macro_rules! documented {
     ($($(#[doc = $doc:literal])+ pub const $name:ident: &str = $value:expr;)+) => {
         $($(#[doc = $doc])+ pub const $name: &str = $value;)+
@@ -28,46 +28,48 @@ pub const ARTIFACTS_CONTAINER: &str = "soak-artifacts";
 
 /// Labels and annotations.
 pub mod label {
-    /// Name of the run.
-    pub const RUN: &str = "soak.dev/run";
-    /// UID of the run. It distinguishes runs with the same name.
-    pub const RUN_UID: &str = "soak.dev/run-uid";
-    /// Number of the run attempt.
-    pub const RUN_ATTEMPT: &str = "soak.dev/run-attempt";
-    /// Number of the cycle. Zero for the setup and the cleanup.
-    pub const CYCLE: &str = "soak.dev/cycle";
-    /// Name of the phase.
-    pub const PHASE: &str = "soak.dev/phase";
-    /// Name of the step, or `group.member`.
-    pub const STEP: &str = "soak.dev/step";
-    /// Number of the step attempt, starting at 1.
-    pub const STEP_ATTEMPT: &str = "soak.dev/step-attempt";
-    /// UID of the injection that created the object.
-    pub const INJECTION_UID: &str = "soak.dev/injection-uid";
-    /// Type of the record in a ConfigMap, such as `cycle` or `summary`.
-    pub const RECORD: &str = "soak.dev/record";
-    /// Outcome in a record.
-    pub const OUTCOME: &str = "soak.dev/outcome";
-    /// Recommended Kubernetes label for the tool that manages the object.
-    pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
-    /// Annotation with the digest of a record, such as `sha256:…`.
-    pub const DIGEST: &str = "soak.dev/digest";
-    /// Annotation with the UID of the run that created the object. Objects that a run only changed don't have it.
-    pub const CREATED_BY: &str = "soak.dev/created-by-run";
-    /// Annotation of a run with the commit of its manifest. Users or GitOps tools set it.
-    pub const GIT_COMMIT: &str = "soak.dev/git-commit";
-    /// Annotation of a run with the user or tool that requested it. The creator of the run sets it.
-    pub const REQUESTED_BY: &str = "soak.dev/requested-by";
-    /// Name of the schedule that created the run.
-    pub const SCHEDULE: &str = "soak.dev/schedule";
-    /// Annotation with the value `Never` on the object of a `resource` step that the run doesn't delete.
-    pub const DELETE_AFTER: &str = "soak.dev/delete-after";
-    /// Annotation of a run with its scheduled time.
-    pub const SCHEDULED_AT: &str = "soak.dev/scheduled-at";
-    /// Annotation on the NetworkPolicy of an injection with the reason why the effect is not verified.
-    pub const UNVERIFIED: &str = "soak.dev/unverified";
-    /// Prefix of the annotations that contain the files of a pod step.
-    pub const FILE_PREFIX: &str = "files.soak.dev/";
+    documented! {
+        /// Name of the run.
+        pub const RUN: &str = "soak.dev/run";
+        /// UID of the run. It distinguishes runs with the same name.
+        pub const RUN_UID: &str = "soak.dev/run-uid";
+        /// Number of the run attempt.
+        pub const RUN_ATTEMPT: &str = "soak.dev/run-attempt";
+        /// Number of the cycle. Zero for the setup and the cleanup.
+        pub const CYCLE: &str = "soak.dev/cycle";
+        /// Name of the phase.
+        pub const PHASE: &str = "soak.dev/phase";
+        /// Name of the step, or `group.member`.
+        pub const STEP: &str = "soak.dev/step";
+        /// Number of the step attempt, starting at 1.
+        pub const STEP_ATTEMPT: &str = "soak.dev/step-attempt";
+        /// UID of the injection that created the object.
+        pub const INJECTION_UID: &str = "soak.dev/injection-uid";
+        /// Type of the record in a ConfigMap, such as `cycle` or `summary`.
+        pub const RECORD: &str = "soak.dev/record";
+        /// Outcome in a record.
+        pub const OUTCOME: &str = "soak.dev/outcome";
+        /// Recommended Kubernetes label for the tool that manages the object.
+        pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
+        /// Annotation with the digest of a record, such as `sha256:…`.
+        pub const DIGEST: &str = "soak.dev/digest";
+        /// Annotation with the UID of the run that created the object. Objects that a run only changed don't have it.
+        pub const CREATED_BY: &str = "soak.dev/created-by-run";
+        /// Annotation of a run with the commit of its manifest. Users or GitOps tools set it.
+        pub const GIT_COMMIT: &str = "soak.dev/git-commit";
+        /// Annotation of a run with the user or tool that requested it. The creator of the run sets it.
+        pub const REQUESTED_BY: &str = "soak.dev/requested-by";
+        /// Name of the schedule that created the run.
+        pub const SCHEDULE: &str = "soak.dev/schedule";
+        /// Annotation with the value `Never` on the object of a `resource` step that the run doesn't delete.
+        pub const DELETE_AFTER: &str = "soak.dev/delete-after";
+        /// Annotation of a run with its scheduled time.
+        pub const SCHEDULED_AT: &str = "soak.dev/scheduled-at";
+        /// Annotation on the NetworkPolicy of an injection with the reason why the effect is not verified.
+        pub const UNVERIFIED: &str = "soak.dev/unverified";
+        /// Prefix of the annotations that contain the files of a pod step.
+        pub const FILE_PREFIX: &str = "files.soak.dev/";
+    }
 }
 
 /// Condition types.
@@ -418,5 +420,7 @@ pub mod event {
         pub const INFRASTRUCTURE_ERROR: &str = reason::INFRASTRUCTURE_ERROR;
         /// The operator ignores an object until it changes, because the object is invalid or too large.
         pub const INVALID_SPEC: &str = reason::INVALID_SPEC;
+        /// The operator can't parse the status of a run, injection, schedule or template. The message has the cause.
+        pub const STATUS_UNREADABLE: &str = "StatusUnreadable";
     }
 }
