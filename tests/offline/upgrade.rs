@@ -2,13 +2,16 @@
 
 use std::fs;
 
+use crate::release::Release;
 use soak_api::{SoakRun, status::RunPhase};
 use soak_plan::{Observations, Plan};
 
 #[test]
 fn active_runs_of_earlier_versions_continue() {
-    for file in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/offline/upgrade")).unwrap() {
-        let run: SoakRun = serde_json::from_str(&fs::read_to_string(file.unwrap().path()).unwrap()).unwrap();
+    let builds = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/offline/upgrade")).unwrap();
+    let releases = Release::all().into_iter().map(|release| release.path("active/soakrun.json"));
+    for file in builds.map(|file| file.unwrap().path()).chain(releases) {
+        let run: SoakRun = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
         let (plan, before) = (Plan::parse(&run.spec).unwrap(), run.status.as_ref().unwrap());
         assert_eq!(before.checkpoint_error, None, "new fields of the state need `serde(default)`");
         assert_eq!(

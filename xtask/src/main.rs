@@ -219,3 +219,22 @@ fn run_cluster(command: ClusterCommand) -> Result<()> {
     }
     Ok(())
 }
+
+#[cfg(test)]
+#[path = "../../tests/support/command_names.rs"]
+mod command_names;
+#[cfg(test)]
+#[path = "../../tests/support/release.rs"]
+mod release;
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn released_commands_exist() {
+        release::check_names("xtask", &command_names::collect("cargo xtask", Arguments::command()));
+    }
+}

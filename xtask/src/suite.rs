@@ -260,10 +260,15 @@ fn environment(cluster: &Running) -> Result<Vec<(&'static str, String)>> {
     cluster.load_image(&operator_image::for_tests()?)?;
     workspace::binary("kubectl-soak")?;
     tools::debian("jq")?;
+    let faketime = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
+    tools::install(&[(&faketime, "libfaketime")])?;
     Ok(vec![
         ("SOAK_TEST_CHROMIUM", text(&tools::debian("chromium")?)),
+        ("SOAK_TEST_ETCD", text(&tools::path("etcd")?)),
+        ("SOAK_TEST_FAKETIME", faketime),
         ("SOAK_TEST_HELM", text(&tools::path("helm")?)),
         ("SOAK_TEST_IMAGE", operator_image::REFERENCE.into()),
+        ("SOAK_TEST_KUBE_APISERVER", text(&tools::path("kube-apiserver")?)),
         ("SOAK_TEST_KUBECONFIG", text(&cluster.kubeconfig)),
         ("SOAK_TEST_KUBECTL", text(&cluster.kubectl)),
         ("SOAK_TEST_PROMETHEUS", text(&tools::prometheus()?)),
