@@ -12,6 +12,7 @@ mod generate;
 mod hub_switchover;
 mod image;
 mod kubectl;
+mod linters;
 mod manifests;
 mod operator;
 mod operator_image;

@@ -1,4 +1,4 @@
-//! Adds the Python of Debian to images.
+//! The Python of Debian, for images and for tools.
 
 use std::{
     fs,
@@ -33,6 +33,21 @@ pub fn add(spec: ImageSpec, lock_file: &Path) -> Result<ImageSpec> {
     programs.push(PYTHON.into());
     let spec = spec.file(Path::new(PYTHON), "usr/bin/python3", 0o755).directory(&root, "")?;
     programs.iter().try_fold(spec, |spec, program| spec.libraries(program))
+}
+
+/// Runs a tool from the Python Package Index in the checkout. Installs this version into the cache if it is missing.
+pub fn run_tool(name: &str, version: &str, arguments: &[&str]) -> Result<()> {
+    let directory = tools::cache().join(format!("python/{name}-{version}"));
+    if !directory.exists() {
+        eprintln!("installing {name} {version}");
+        tools::install(&[(PIP, "python3-pip")])?;
+        let new = directory.with_added_extension("new");
+        let (target, package) = (format!("--target={}", new.display()), format!("{name}=={version}"));
+        workspace::run(PYTHON, &["-m", "pip", "install", "--quiet", "--upgrade", &target, &package], &[])?;
+        fs::rename(new, &directory)?;
+    }
+    let program = directory.join("bin").join(name);
+    workspace::run(&program.to_string_lossy(), arguments, &[("PYTHONPATH", &directory.to_string_lossy())])
 }
 
 /// Returns a directory with the libraries and the wheels. Creates it if the interpreter or the lock file has changed.

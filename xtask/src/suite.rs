@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::{
     audit, ci_soak,
     cluster::{self, Running},
-    faults, generate, hub_switchover, operator_image, text, tools, toxiproxy, workspace,
+    faults, generate, hub_switchover, linters, operator_image, text, tools, toxiproxy, workspace,
 };
 
 /// Cluster in which the tests run.
@@ -161,6 +161,7 @@ pub fn attack_neighbor(cluster: &Running) -> Result<f64> {
 fn lint() -> Result<()> {
     part("formatting", || workspace::run("cargo", &["fmt", "--all", "--check"], &[]))?;
     part("text", text::lint)?;
+    part("Python and Go", linters::run)?;
     part("lints", || {
         workspace::run("cargo", &["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"], &[])
     })
