@@ -81,16 +81,16 @@ async fn doubtful_threshold_and_query_without_data_are_named() {
         "alerts": [{"name": "Broken", "when": "has(object.data.error)", "policy": "FailCycle"}],
     });
     let spec = json!({"phases": [computing(&[])], "monitors": [monitor], "criteria": {"checks": [check]}});
-    namespace.create_run("doubt", spec).await;
-    let status = namespace.wait_until_finished("doubt").await.status.unwrap();
+    namespace.create_run("warned", spec).await;
+    let status = namespace.wait_until_finished("warned").await.status.unwrap();
     assert!(
         status.phase == RunPhase::Succeeded && status.message.contains("monitor typo had no sample"),
         "{}",
         status.message
     );
-    assert!(report(&namespace, "doubt", "report.html").contains("the monitor typo had no sample"));
+    assert!(report(&namespace, "warned", "report.html").contains("the monitor typo had no sample"));
     let has_event =
-        || async { execute(&namespace, &["events", "doubt"]).1.contains(event::AMBIGUOUS_THRESHOLD).then_some(()) };
+        || async { execute(&namespace, &["events", "warned"]).1.contains(event::AMBIGUOUS_THRESHOLD).then_some(()) };
     crate::support::wait_for("the warning about the threshold", has_event).await;
     namespace.delete().await;
 }

@@ -29,7 +29,7 @@ pub struct Growth {
     /// Length of that part in hours, which ends with the series. `None` if it is the whole series.
     pub hours: Option<f64>,
     pub excuse: Option<Excuse>,
-    /// Most extreme of the last samples, if it prevents a success. A mean hides a leak that started only a few samples ago.
+    /// Extreme value of the last samples, if it prevents a success. A mean hides a leak that started only a few samples ago.
     pub surge: Option<f64>,
 }
 

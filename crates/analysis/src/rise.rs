@@ -39,9 +39,9 @@ const DOUBLING: f64 = 0.6;
 const MARGIN: f64 = 0.15;
 /// Distance from 0 that is a hint.
 const HINT: f64 = 1.5;
-/// Distance from 0 that leaves little doubt.
+/// Distance from 0 that noise rarely reaches.
 const CLEAR: f64 = 3.0;
-/// Distance from 0 that leaves no doubt, even if few points show the size of the noise.
+/// Distance from 0 that noise does not reach, even if few points show the size of the noise.
 const CERTAIN: f64 = 6.0;
 
 /// Reason why a rise doesn't count, or may not count.
@@ -188,7 +188,7 @@ impl Points {
         let is_below = |it: &Estimate, share: f64| it.value * duration <= share * self.level;
         let is_negligible = |it: &Estimate| is_below(it, if self.allowed == 0.0 { NEGLIGIBLE } else { ROUNDING });
         let is_noise = |it: &Estimate| it.value <= self.noise * it.error && is_below(it, LARGE);
-        let doubt = if is_below(&slope, SMALL) || is_noise(&slope) { Passed } else { Inconclusive };
+        let unproven = if is_below(&slope, SMALL) || is_noise(&slope) { Passed } else { Inconclusive };
         let is_large = !is_below(&slope, LARGE);
         let window = |excess, excuse, if_significant, otherwise| {
             let duration = (start > 0).then_some(duration);
@@ -209,7 +209,7 @@ impl Points {
         }
         let (rest, step) = self.without_step(start)?;
         if !is_large && (is_negligible(&rest) || is_noise(&rest)) {
-            let is_needed = doubt != Passed || slope.value > CLEAR * slope.error;
+            let is_needed = unproven != Passed || slope.value > CLEAR * slope.error;
             return if is_needed && step > 0.0 {
                 window(rest, Some(Excuse::Step(step)), Passed, Passed)
             } else {
@@ -222,13 +222,13 @@ impl Points {
             return window(slope, Some(Excuse::WarmUp), verdict, Passed);
         }
         if !is_large && !self.exceeds_earlier_levels(start, slope.value * duration) {
-            return window(slope, Some(Excuse::EarlierPeak), Inconclusive, doubt);
+            return window(slope, Some(Excuse::EarlierPeak), Inconclusive, unproven);
         }
         window(
             slope,
             None,
             if is_large || rest.value > (self.noise + MARGIN) * rest.error { Failed } else { Inconclusive },
-            doubt,
+            unproven,
         )
     }
 

@@ -47,7 +47,7 @@ impl Series {
     }
 
     /// Creates a series from buckets of `width` milliseconds, such as those of a record.
-    pub fn of_buckets(limit: usize, width: u64, buckets: impl IntoIterator<Item = Bucket>) -> Self {
+    pub fn from_buckets(limit: usize, width: u64, buckets: impl IntoIterator<Item = Bucket>) -> Self {
         let mut series = Self::new(limit, width);
         let width = i64::try_from(series.width).unwrap_or(i64::MAX);
         for bucket in buckets.into_iter().filter(|it| it.count > 0 && it.min <= it.mean && it.mean <= it.max) {

@@ -118,7 +118,7 @@ impl Fit {
 
     /// Returns the bend or step that explains most of the residuals.
     fn best_term(&self, times: &[f64]) -> Option<Vec<f64>> {
-        // A step sums up the later part of a column, and a bend sums up the steps. So one pass from the end yields all dot products.
+        // A step sums up the later part of a column, and a bend sums up the steps. So one loop from the end yields all dot products.
         let columns: Vec<&Vec<f64>> = [&self.residuals].into_iter().chain(&self.columns).collect();
         let (mut steps, mut bends) = (vec![0.0; columns.len()], vec![0.0; columns.len()]);
         let (mut count, mut sum, mut squares) = (0.0, 0.0, 0.0);

@@ -77,7 +77,7 @@ pub fn duration(seconds: f64) -> String {
 
 /// Formats a value whose unit has the [`symbol`](Unit::symbol) `unit`.
 pub fn value(value: f64, unit: &str) -> String {
-    let unit = Unit::of_symbol(unit);
+    let unit = Unit::from_symbol(unit);
     let value = unit.to_base(value);
     match unit.dimension() {
         Dimension::Time => duration(value),

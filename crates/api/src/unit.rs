@@ -76,7 +76,7 @@ const UNITS: [(Unit, &str, &[&str]); 16] = [
 impl Unit {
     /// Returns the unit in which the name of an output or a monitor ends, such as `activeSeconds`, `lag-ms` or `heapKiloBytes`. A rate such
     /// as `requestsPerSec` has none.
-    pub fn of_name(name: &str) -> Self {
+    pub fn from_name(name: &str) -> Self {
         let endings = UNITS.iter().flat_map(|(unit, _, endings)| endings.iter().map(move |it| (*unit, it)));
         let found = endings.filter_map(|(unit, ending)| Some((unit, strip_word(name, ending)?)));
         let longest = found.min_by_key(|(_, rest)| rest.len());
@@ -86,7 +86,7 @@ impl Unit {
     }
 
     /// Returns the unit that has a [`symbol`](Self::symbol).
-    pub fn of_symbol(symbol: &str) -> Self {
+    pub fn from_symbol(symbol: &str) -> Self {
         UNITS.iter().find(|it| it.1 == symbol).map_or(Self::Number, |it| it.0)
     }
 
@@ -174,13 +174,13 @@ mod tests {
             ),
         ] {
             for name in names {
-                assert_eq!(Unit::of_name(name), unit, "{name}");
+                assert_eq!(Unit::from_name(name), unit, "{name}");
             }
         }
     }
 
     #[test]
     fn symbols_identify_units() {
-        assert!(UNITS.iter().all(|(unit, ..)| Unit::of_symbol(unit.symbol()) == *unit));
+        assert!(UNITS.iter().all(|(unit, ..)| Unit::from_symbol(unit.symbol()) == *unit));
     }
 }

@@ -52,7 +52,7 @@ fn drifts(report: &Report) -> impl Iterator<Item = (String, String)> {
     found.filter(|(metric, _)| !report.allows(metric, Statistic::GrowthPerHour))
 }
 
-/// Describes the changed metrics. If there are none, says how many could be judged.
+/// Describes the changed metrics. Without such a metric, says how many could be judged.
 fn changes(report: &Report, baseline: &BaselineReport) -> Vec<String> {
     let has_change_check = report.checks.iter().any(|it| it.evidence.statistic == Some(Statistic::Change));
     if baseline.metrics.iter().any(has_changed) || has_change_check {

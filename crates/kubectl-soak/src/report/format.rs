@@ -108,7 +108,7 @@ pub(super) fn has_changed(row: &ComparisonReport) -> bool {
 }
 
 pub(super) fn is_duration(row: &ComparisonReport) -> bool {
-    Unit::of_symbol(&row.unit).dimension() == Dimension::Time
+    Unit::from_symbol(&row.unit).dimension() == Dimension::Time
 }
 
 /// Returns whether the mean has changed, but the median by less than 5 %.

@@ -80,7 +80,7 @@ pub(super) fn describe_monitors(monitors: &[MonitorRecord], significance: f64) -
     all.map(|(monitor, series)| MonitorReport {
         monitor: monitor.name.clone(),
         series: series.to_owned(),
-        unit: Unit::of_name(&monitor.name).symbol().to_owned(),
+        unit: Unit::from_name(&monitor.name).symbol().to_owned(),
         drift: drifts.next().as_ref().map(describe_drift).unwrap_or_default(),
     })
     .collect()
@@ -122,7 +122,7 @@ fn to_series(record: &SeriesRecord) -> Series {
     let width = i64::try_from(record.width_milliseconds).unwrap_or(i64::MAX).max(1);
     let bucket =
         |&(start, count, min, mean, max): &BucketRecord| Bucket { index: start / width, count, min, mean, max };
-    Series::of_buckets(MAX_BUCKETS, record.width_milliseconds, record.buckets.iter().map(bucket))
+    Series::from_buckets(MAX_BUCKETS, record.width_milliseconds, record.buckets.iter().map(bucket))
 }
 
 /// Returns the samples of all pods with their monitors and resources.

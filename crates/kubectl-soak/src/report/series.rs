@@ -75,7 +75,7 @@ impl Series {
 pub(super) fn unit(metric: &str) -> &'static str {
     match metric.split('.').next() {
         Some("cycle" | "phases") => "s",
-        Some("steps") => Unit::of_name(metric).symbol(),
+        Some("steps") => Unit::from_name(metric).symbol(),
         _ => "",
     }
 }

@@ -144,7 +144,7 @@ impl Metrics<'_> {
         let mut thresholds =
             [("min", min), ("max", max)].into_iter().chain(accepted_thresholds).filter(|_| !is_certain);
         let warning =
-            thresholds.find_map(|(field, it)| Some(invalid(field, &scale.doubt(it.as_ref()?, &metric.name)?)));
+            thresholds.find_map(|(field, it)| Some(invalid(field, &scale.find_ambiguity(it.as_ref()?, &metric.name)?)));
         let min_samples = min_samples.unwrap_or(statistic.min_samples()).into();
         let (statistic, unit) = (*statistic, unit.symbol());
         Ok(CheckPlan { name, metric, per, statistic, unit, range, min_samples, accepted, warning })
@@ -194,7 +194,7 @@ impl Metrics<'_> {
                 );
             }
         };
-        let unit = fixed_unit.unwrap_or_else(|| Unit::of_name(name));
+        let unit = fixed_unit.unwrap_or_else(|| Unit::from_name(name));
         Ok(MetricPlan { name: name.into(), source, unit, has_fixed_unit: fixed_unit.is_some() })
     }
 

@@ -68,7 +68,7 @@ impl Scale {
     }
 
     /// Returns a warning if only one of a threshold and its metric has a unit, so that the author may have meant something else.
-    pub(super) fn doubt(self, threshold: &Value, metric: &str) -> Option<String> {
+    pub(super) fn find_ambiguity(self, threshold: &Value, metric: &str) -> Option<String> {
         let value = self.parse(threshold).ok().filter(|value| *value != 0.0)?;
         let text = threshold.as_str().map_or_else(|| threshold.to_string(), str::to_owned);
         let is_share = || ["ratio", "fraction", "share"].iter().any(|word| strip_word(metric, word).is_some());
