@@ -172,6 +172,14 @@ fn find_by_name<'a>(list: &'a Value, name: &str) -> Option<&'a Value> {
     list.as_array()?.iter().find(|item| item["name"] == name)
 }
 
+/// Puts a whole number in `${...}` into parentheses, because `${7}` can be the argument of a script.
+fn protect_number(embedded: String) -> String {
+    match embedded.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')) {
+        Some(number) if number.bytes().all(|byte| byte.is_ascii_digit()) => format!("${{({number})}}"),
+        _ => embedded,
+    }
+}
+
 /// Recorded values that replace references in expressions.
 struct Inputs {
     /// Outputs as JSON, by the names of the step and of the output.
@@ -219,10 +227,11 @@ impl Inputs {
                         if &found[0] == "$${" {
                             return found[0].to_owned();
                         }
-                        self.substitute_expression(&found[0]).unwrap_or_else(|error| {
+                        let replaced = self.substitute_expression(&found[0]).unwrap_or_else(|error| {
                             problem = Some(error);
                             String::new()
-                        })
+                        });
+                        if replaced == found[0] { replaced } else { protect_number(replaced) }
                     });
                     *text = replaced.into_owned();
                 }
@@ -356,7 +365,7 @@ mod tests {
         let _: soak_api::SoakRunSpec = serde_json::from_value(spec.clone()).unwrap();
         let step = &spec["phases"][0]["steps"][0];
         assert_eq!(step["wait"]["successCondition"], "object.data.rows == 41 && 41 > 1", "{manifest:#}");
-        assert_eq!(step["wait"]["objectRef"]["name"], "x-${7}-${\"a\\\"b\"}");
+        assert_eq!(step["wait"]["objectRef"]["name"], "x-${(7)}-${\"a\\\"b\"}");
         assert_eq!((&spec["cycles"], &spec["cooldown"], &step["retry"]), (&json!(1), &Value::Null, &Value::Null));
         assert_eq!(spec["roles"], json!({"primary": "hub-b", "secondary": "hub-a"}));
         assert_eq!(spec["parameters"], json!([{"name": "image", "value": "x:0"}]), "tenants can forge records");
@@ -377,7 +386,15 @@ mod tests {
     fn reproduced_step_reads_outputs_of_group_members() {
         let pod = json!({"image": "x", "args": ["${steps['warm-up/web'].outputs.pages}"]});
         let manifest = reproduce(json!({"name": "rpo", "pod": pod})).unwrap();
-        assert_eq!(manifest["spec"]["phases"][0]["steps"][0]["pod"]["args"], json!(["${3}"]));
+        assert_eq!(manifest["spec"]["phases"][0]["steps"][0]["pod"]["args"], json!(["${(3)}"]));
+    }
+
+    #[test]
+    fn reproduced_script_distinguishes_recorded_numbers_from_its_arguments() {
+        let pod = json!({"image": "x", "args": ["load ${1} ${cycle.number}"]});
+        let manifest = reproduce(json!({"name": "rpo", "pod": pod})).unwrap();
+        let script = manifest["spec"]["phases"][0]["steps"][0]["pod"]["args"][0].as_str().unwrap();
+        assert_eq!(soak_plan::expr::render_text(script, &soak_plan::expr::Scope::new()).unwrap(), "load ${1} 7");
     }
 
     #[test]

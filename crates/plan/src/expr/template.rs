@@ -21,7 +21,8 @@ const MAX_FAST_EXPRESSIONS: usize = 64;
 
 /// String with CEL expressions in `${...}`.
 ///
-/// `$${` stands for a literal `${`, and any other `$` for itself. Cloning is cheap.
+/// `$${` stands for a literal `${`, and any other `$` for itself. In a string with white space, a whole number such as `${1}` is an argument of
+/// a script and remains unchanged. Cloning is cheap.
 #[derive(Clone, Debug)]
 pub struct Template {
     source: Arc<str>,
@@ -40,13 +41,15 @@ impl Template {
         let mut parts = Vec::new();
         let mut text = String::new();
         let (mut rest, mut expression_bytes) = (source, 0);
+        // Without white space, the string is a value such as `${3}` or `shard-${3}`, which no script needs.
+        let may_be_script = source.contains(char::is_whitespace);
         while let Some(at) = rest.find('$') {
             text.push_str(&rest[..at]);
             rest = &rest[at..];
             if let Some(after) = rest.strip_prefix("$${") {
                 text.push_str("${");
                 rest = after;
-            } else if let Some(inside) = rest.strip_prefix("${") {
+            } else if let Some(inside) = rest.strip_prefix("${").filter(|it| !(may_be_script && is_argument(it))) {
                 let ScanEnd::Brace(end) = scan(inside).end else {
                     let location = SourceLocation::after(&source[..source.len() - rest.len()]);
                     return Err(ExprError::Unclosed { template: Quoted::new(source), location });
@@ -138,6 +141,12 @@ impl Template {
             Ok(())
         }
     }
+}
+
+/// Returns whether the text after a `${` is the number of a script's argument, followed by `}`.
+fn is_argument(inside: &str) -> bool {
+    let rest = inside.trim_start_matches(|c: char| c.is_ascii_digit());
+    rest.len() < inside.len() && rest.starts_with('}')
 }
 
 /// Adds a hint to the error for an expression that is probably a shell variable, such as `${VAR}` or `${VAR:-default}`.

@@ -20,7 +20,7 @@ fn template_renders_values() {
         ("${[1, 'a']}", "[1,\"a\"]"),
         ("${ {\"a\": 1}[\"a\"] }", "1"),
         ("${'}'}${\"${\"}", "}${"),
-        ("$${HOME} $$ $HOME ${1}", "${HOME} $$ $HOME 1"),
+        ("$${HOME} $$ $HOME ${(1)}", "${HOME} $$ $HOME 1"),
         ("$$${1}", "$${1}"),
         ("costs 5$", "costs 5$"),
         ("ä${'ö'}ü", "äöü"),
@@ -28,6 +28,18 @@ fn template_renders_values() {
     ] {
         assert_eq!(render(text), Ok(expected.to_owned()), "{text}");
     }
+}
+
+#[test]
+fn script_arguments_are_not_replaced() {
+    for (text, expected) in [
+        (r#"[ "${1}" -le "${10}" ]"#, r#"[ "${1}" -le "${10}" ]"#),
+        ("echo ${0} $${1} ${cycle.number} ${1 + 1}", "echo ${0} ${1} 7 2"),
+        ("shard-${3}", "shard-3"),
+    ] {
+        assert_eq!(render(text), Ok(expected.to_owned()), "{text}");
+    }
+    assert_eq!(render_json(&json!({"replicas": "${3}"}), &scope()), Ok(json!({"replicas": 3})));
 }
 
 #[test]
