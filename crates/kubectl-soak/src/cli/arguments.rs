@@ -90,7 +90,7 @@ pub(super) enum ClusterCommand {
         /// YAML or JSON file with the run, or - for standard input.
         #[arg(short, long, value_name = "FILE", conflicts_with = "template")]
         filename: Option<PathBuf>,
-        /// Parameter of the run. Can be repeated.
+        /// Parameter that the run or its template declares or reads. Can be repeated.
         #[arg(long, value_name = "NAME=VALUE", value_parser = start::parse_parameter)]
         set: Vec<(String, String)>,
         /// Name of the run. Defaults to a generated name, or to that in the file.

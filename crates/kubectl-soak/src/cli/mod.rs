@@ -12,6 +12,7 @@ mod events;
 mod get;
 mod logs;
 mod manifest;
+mod parameters;
 mod reproduce;
 mod schema;
 mod screen;
@@ -197,7 +198,7 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
                 Some(path) => start::from_file(&path)?,
                 None => start::from_template(&template.unwrap_or_default()),
             };
-            let manifest = metadata.add_to(start::customize(manifest, name, service_account, &set));
+            let manifest = metadata.add_to(start::customize(parameters::set(manifest, &set)?, name, service_account));
             let cluster = cluster.with_namespace_of(&manifest);
             start::check_template(&cluster, &manifest).await?;
             validate::print_warnings(&manifest);

@@ -84,25 +84,12 @@ pub fn from_file(path: &Path) -> Result<Value, CliError> {
 }
 
 /// Sets the fields of a run that the user has given as options.
-pub fn customize(
-    mut run: Value,
-    name: Option<String>,
-    account: Option<String>,
-    parameters: &[(String, String)],
-) -> Value {
+pub fn customize(mut run: Value, name: Option<String>, account: Option<String>) -> Value {
     if let Some(name) = name {
         run["metadata"]["name"] = name.into();
     }
     if let Some(account) = account {
         run["spec"]["serviceAccountName"] = account.into();
-    }
-    if !parameters.is_empty() {
-        let mut values = run["spec"]["parameters"].as_array().cloned().unwrap_or_default();
-        for (name, value) in parameters {
-            values.retain(|parameter| parameter["name"] != **name);
-            values.push(json!({"name": name, "value": value}));
-        }
-        run["spec"]["parameters"] = values.into();
     }
     run
 }
@@ -113,14 +100,12 @@ mod tests {
 
     #[test]
     fn options_replace_fields_of_run() {
-        let parameters = ["image=shop:2=a", "size=3", "size=4"].map(|text| parse_parameter(text).unwrap());
-        let run = customize(from_template("nightly"), None, Some("soak".into()), &parameters);
+        let run = customize(from_template("nightly"), None, Some("soak".into()));
         assert_eq!(run["metadata"], json!({"generateName": "nightly-"}));
-        let values = json!([{"name": "image", "value": "shop:2=a"}, {"name": "size", "value": "4"}]);
-        let spec = json!({"templateRef": {"name": "nightly"}, "serviceAccountName": "soak", "parameters": values});
-        assert_eq!(run["spec"], spec);
-        assert_eq!(customize(run.clone(), None, None, &[]), run);
-        assert_eq!(customize(run, Some("a".into()), None, &[])["metadata"]["name"], "a");
+        assert_eq!(run["spec"], json!({"templateRef": {"name": "nightly"}, "serviceAccountName": "soak"}));
+        assert_eq!(customize(run.clone(), None, None), run);
+        assert_eq!(customize(run, Some("a".into()), None)["metadata"]["name"], "a");
+        assert_eq!(parse_parameter("image=shop:2=a"), Ok(("image".into(), "shop:2=a".into())));
         assert!(parse_parameter("image").is_err() && parse_parameter("=a").is_err());
     }
 }
