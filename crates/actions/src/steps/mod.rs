@@ -23,6 +23,7 @@ mod logs;
 pub(crate) mod manifest;
 mod object;
 mod outputs;
+mod outputs_file;
 mod patch;
 mod permissions;
 mod pod;

@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::outputs;
+use super::outputs_file;
 use soak_api::{names::reason, status::OutputValue};
 use soak_net::cluster::pods::{ContainerState, ContainerSummary, PodSummary};
 use soak_plan::observations::{StepObservation, StepResult};
@@ -121,7 +121,7 @@ fn with_pod(pod: &PodSummary, result: StepResult) -> StepResult {
 }
 
 fn main_container_result(pod: &PodSummary, terminated: &Terminated<'_>, timed_out: bool) -> StepResult {
-    let outputs = outputs::parse(terminated.message);
+    let outputs = outputs_file::parse(terminated.message);
     let failure = main_container_failure(pod, terminated, timed_out, outputs.as_ref().err());
     let result = with_exit_code(failure.unwrap_or_else(StepResult::succeeded), terminated.exit_code);
     StepResult {
@@ -172,7 +172,7 @@ fn main_container_failure(
         "ContainerStatusUnknown" => StepResult::transient(reason::NODE_LOST, "the node could not find the container"),
         "StartError" | "ContainerCannotRun" => StepResult::failed(reason::START_ERROR, first_line(terminated.message)),
         _ => {
-            let details = match outputs::parse(terminated.message).unwrap_or_default().get("message") {
+            let details = match outputs_file::parse(terminated.message).unwrap_or_default().get("message") {
                 Some(OutputValue::Text(message)) if !message.trim().is_empty() => describe_message(message),
                 _ => describe_message(terminated.message),
             };

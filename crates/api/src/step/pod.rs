@@ -43,7 +43,8 @@ pub struct PodStep {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 16))]
     pub files: BTreeMap<String, String>,
-    /// File in the container with the outputs of the step, a JSON object of up to 4,096 bytes. Defaults to `/dev/termination-log`.
+    /// File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to
+    /// `/dev/termination-log`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub outputs_file: Option<String>,
