@@ -13,7 +13,7 @@ use soak_net::{
     request::{self, Networks, Request},
 };
 use soak_plan::{
-    expr::{Scope, render_text},
+    expr::{Scope, body_error, render_text},
     injection::ProbePlan,
 };
 
@@ -92,6 +92,7 @@ pub(super) async fn send_probe(
         Err(error) if absence == Absence::IsEvaluated => empty_response(&error),
         response => response?,
     };
+    let undecodable = body_error(&response).map(str::to_owned);
     // A condition on a missing field is not met.
-    Ok(plan.success_condition.evaluate(&scope.with("response", response)).unwrap_or(false))
+    plan.success_condition.evaluate(&scope.with("response", response)).or_else(|_| undecodable.map_or(Ok(false), Err))
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use soak_plan::monitor::Subject;
+use soak_plan::{expr::body_error, monitor::Subject};
 
 /// Returns the URL of an instant query.
 ///
@@ -26,6 +26,9 @@ pub(super) fn parse_response(response: &Value) -> Result<Vec<Subject>, String> {
     let (status, body) = (&response["status"], &response["json"]);
     if body["status"] == "error" {
         return Err(format!("Prometheus rejected the query: {}", body["error"].as_str().unwrap_or("without a reason")));
+    }
+    if let Some(error) = body_error(response) {
+        return Err(error.to_owned());
     }
     if let Some(error) = response["error"].as_str() {
         return Err(format!("{error}: aggregate the result, for example with `topk`"));
@@ -92,6 +95,8 @@ mod tests {
                 .unwrap_err()
                 .contains("not a response from Prometheus")
         );
+        let undecodable = json!({"status": 200, "error": "failed to decode the body"});
+        assert_eq!(super::parse_response(&undecodable).unwrap_err(), "failed to decode the body");
         let matrix = response(json!({"status": "success", "data": {"resultType": "matrix", "result": []}}));
         assert!(super::parse_response(&matrix).unwrap_err().contains("returns matrix"));
     }

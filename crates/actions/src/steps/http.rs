@@ -161,7 +161,8 @@ fn check_response(ctx: &StepContext<'_>, response: &Value, scope: &Scope) -> Ste
     };
     let body: String = response["body"].as_str().unwrap_or_default().trim().chars().take(80).collect();
     let body = if body.is_empty() { String::new() } else { format!("; body: {body}") };
-    let error = response["error"].as_str().map_or_else(String::new, |error| format!("; {error}"));
+    let error = response["error"].as_str().filter(|error| !problem.contains(error));
+    let error = error.map_or_else(String::new, |error| format!("; {error}"));
     let message = format!("status {status}: {problem}{error}{body}");
     if status >= 500 || status == 429 {
         StepResult::transient(reason::UNEXPECTED_RESPONSE, message)

@@ -1,11 +1,11 @@
 //! HTTP requests of steps, probes and monitors.
 
 mod address;
+mod body;
 mod service;
 
-use std::{pin::pin, sync::LazyLock, time::Duration};
+use std::{sync::LazyLock, time::Duration};
 
-use http_body_util::BodyExt;
 use hyper::body::{Body, Bytes};
 use reqwest::{
     Certificate, Client, Method, Url,
@@ -16,7 +16,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     fair::{self, FairPermit, FairSemaphore, NAMESPACE},
-    memory::{CacheMemory, Input, OutOfMemory},
+    memory::{CacheMemory, OutOfMemory},
 };
 use soak_api::{limits, names::reason};
 
@@ -28,8 +28,6 @@ pub use service::ServiceRequest;
 pub const TENANT_HEADER: HeaderName = HeaderName::from_static("soak-tenant-request");
 /// Value of [`TENANT_HEADER`].
 pub(crate) const TENANT_HEADER_VALUE: HeaderValue = HeaderValue::from_static("true");
-/// Maximum length of a response body in bytes. The rest is ignored.
-const MAX_BODY: usize = 1_048_576;
 /// Maximum length of a URL in bytes. Errors quote parts of it.
 const MAX_URL: usize = 32 << 10;
 const MAX_REDIRECTS: usize = 5;
@@ -211,7 +209,8 @@ fn check_redirect(attempt: redirect::Attempt<'_>, networks: &Networks) -> redire
 }
 
 /// Sends a request once and returns the response with `status`, `headers`, `body` and `json`. `json` is null if the
-/// body is not JSON, or if the JSON takes too much memory. In the second case, `error` gives the reason.
+/// body is not JSON, or if the JSON takes too much memory. In the second case, `error` gives the reason. If the body can't be
+/// decoded, the response has `error` instead of `body` and `json`.
 ///
 /// Only the connection has a timeout, so callers must limit the total time. The current task keeps the memory of the response until it
 /// ends, see [`memory::reserve`](crate::memory::reserve).
@@ -248,7 +247,7 @@ async fn acquire_permit() -> Option<FairPermit> {
     }
 }
 
-/// Reads a response up to [`MAX_BODY`].
+/// Reads a response up to [`body::MAX_BODY`].
 async fn read_response<B: Body<Data = Bytes>>(
     response: http::Response<B>,
     classify: impl Fn(B::Error) -> RequestFailure,
@@ -265,16 +264,14 @@ async fn read_response<B: Body<Data = Bytes>>(
         named.insert(name.to_string(), json!(joined));
     }
     drop(parts);
-    let (mut stream, mut body) = (pin!(stream), Input::new(MAX_BODY));
-    let out_of_memory = |error| RequestFailure::out_of_memory(&error);
-    let mut is_truncated = false;
-    while !is_truncated && let Some(frame) = stream.frame().await {
-        let Ok(chunk) = frame.map_err(&classify)?.into_data() else { continue };
-        let room = MAX_BODY - body.len();
-        body.push(&chunk[..chunk.len().min(room)]).await.map_err(out_of_memory)?;
-        is_truncated = chunk.len() > room;
-    }
-    body.prepare().await.map_err(out_of_memory)?;
+    let body = match body::read(stream, &named, classify).await? {
+        Ok(body) => body,
+        Err(problem) => {
+            let error = format!("failed to decode the body: {problem}");
+            return Ok(json!({"status": status, "headers": named, "error": error}));
+        }
+    };
+    let is_truncated = body.is_truncated;
     let mut response = response_value(status, named, body.into_vec());
     if is_truncated {
         response["error"] = "the body was truncated to 1 MiB".into();

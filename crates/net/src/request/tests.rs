@@ -10,7 +10,7 @@ use tokio::{
     net::TcpListener,
 };
 
-use super::*;
+use super::{body::MAX_BODY, *};
 
 /// Starts a server that sends the same response on each connection. Returns its URL and the number of connections.
 async fn server(answer: String) -> (String, Arc<AtomicUsize>) {

@@ -22,6 +22,7 @@ mod pattern;
 mod program;
 mod quantity;
 mod readiness;
+mod response;
 mod scan;
 mod scope;
 mod syntax;
@@ -43,6 +44,7 @@ use types::Type;
 
 pub use error::{ExprError, Quoted, SourceLocation};
 pub use quantity::parse_quantity;
+pub use response::body_error;
 pub use scope::Scope;
 pub use template::{Template, check_json, render_json, render_text};
 pub use variables::{Reference, VariableNames};

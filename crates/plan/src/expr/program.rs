@@ -14,7 +14,7 @@ use super::{
     environment::ENVIRONMENT,
     error::Quoted,
     explain::explain,
-    meter, syntax,
+    meter, response, syntax,
     types::Type,
     variables::OwnedReference,
 };
@@ -64,9 +64,12 @@ impl Program {
         result.unwrap_or_else(|_| Err(internal_error(&self.source)))
     }
 
-    /// Returns an error if a variable of the expression has no value, or one that can't be converted.
+    /// Returns an error if a variable of the expression has no value, or one that can't be converted or read.
     fn check_variables(&self, scope: &Scope) -> Result<(), ExprError> {
         for reference in &self.references {
+            if let Some(problem) = response::find_unreadable(reference.borrow(), scope) {
+                return Err(ExprError::Evaluation { expression: self.quoted(), problem: problem.to_owned() });
+            }
             if scope.value(&reference.variable).is_some() {
                 continue;
             }
