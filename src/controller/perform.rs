@@ -152,6 +152,7 @@ fn task_for(effect: &Effect, run: &SoakRun, cache: &RunCache) -> Option<Task> {
         Effect::StartStep(key) => Task::Start(key.clone()),
         Effect::ObserveStep(key) => return check_step(key, cache),
         Effect::StopStep(key) => Task::Stop(key.clone()),
+        Effect::StopPod { uid, .. } => Task::StopPod(uid.clone()),
         Effect::DeletePod { uid, .. } => Task::DeletePod(uid.clone()),
         Effect::DeleteObject(object) => Task::DeleteObject(object_key(object)),
         Effect::StoreRecord => {
@@ -310,6 +311,17 @@ fn is_intent_valid(task_ctx: &TaskContext, key: &StepKey) -> bool {
 async fn run_task_without_plan(ctx: &ControllerContext, cache: &RunCache, run: &SoakRun, effect: Effect) -> TaskResult {
     let clusters = cache.connections.clusters(&ctx.clusters);
     match effect {
+        Effect::StopPod { name, uid, cluster: cluster_name } => {
+            let stopped = match clusters.get(&cluster_name) {
+                Ok(cluster) => steps::stop_pod(cluster, &run_identity(run), &name, &uid).await,
+                Err(failure) => Err(failure),
+            };
+            if let Err(failure) = stopped {
+                warn!(pod = name, %failure, "failed to stop a pod");
+            }
+            // The engine repeats the request until the watch reports the new deadline.
+            TaskResult::Retry
+        }
         Effect::DeletePod { name, uid, cluster: cluster_name } => {
             let deleted = match clusters.get(&cluster_name) {
                 Ok(cluster) => steps::delete_pod(cluster, &run_identity(run), &name, &uid).await,

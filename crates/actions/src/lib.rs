@@ -2,6 +2,7 @@
 //!
 //! Each kind of step or fault has its own file. These functions only execute what the engine decides. Start reading in [`steps`].
 
+mod declared_containers;
 pub mod faults;
 pub mod helper;
 pub mod monitors;

@@ -67,6 +67,8 @@ pub mod label {
         pub const SCHEDULED_AT: &str = "soak.dev/scheduled-at";
         /// Annotation on the NetworkPolicy of an injection with the reason why the effect is not verified.
         pub const UNVERIFIED: &str = "soak.dev/unverified";
+        /// Annotation of a pod with the names of the containers in its manifest, separated by commas. Admission webhooks can add others.
+        pub const CONTAINERS: &str = "soak.dev/containers";
         /// Prefix of the annotations that contain the files of a pod step.
         pub const FILE_PREFIX: &str = "files.soak.dev/";
     }

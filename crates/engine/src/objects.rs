@@ -248,6 +248,22 @@ pub(super) fn delete_obsolete_pods(status: &SoakRunStatus, context: &mut Context
     }
 }
 
+/// Requests to stop the containers that admission webhooks have added to the pods of finished step attempts. The status must have the result
+/// first, because a stopped pod reports a timeout.
+pub(super) fn stop_leftover_containers(status: &SoakRunStatus, context: &mut Context<'_>) {
+    let Some(section) = &status.current_section else { return };
+    let has_finished = |key: &StepKey| {
+        let mut steps = section.phases.iter().filter(|phase| phase.name == key.phase).flat_map(|phase| &phase.steps);
+        let step = steps.find(|step| step.name == key.step);
+        (key.run_attempt, key.section, key.cycle) == (status.attempt, section.section, section.cycle)
+            && step.is_some_and(|step| step.attempt > key.attempt || step.attempt == key.attempt && !step.state.is_live())
+    };
+    let pods = context.observations.pods.iter().filter(|pod| pod.has_leftover_containers && !pod.deleting);
+    for pod in pods.filter(|pod| pod.key.as_ref().is_some_and(has_finished)).take(MAX_POD_DELETIONS) {
+        context.request(Effect::StopPod { name: pod.name.clone(), uid: pod.uid.clone(), cluster: pod.cluster.clone() });
+    }
+}
+
 /// Returns a pod of an earlier run attempt that still exists. The next attempt must not run at the same time.
 pub(super) fn earlier_pod<'a>(status: &SoakRunStatus, context: &Context<'a>) -> Option<&'a PodObservation> {
     let is_overdue = status.queued_at.is_some_and(|queued| context.now >= queued + POD_DELETION_TIMEOUT);

@@ -84,6 +84,7 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
     }
     records::upload_pending(pending, status, context);
     objects::delete_obsolete_pods(status, context);
+    objects::stop_leftover_containers(status, context);
     drop_outdated_effects(status, context);
     conditions::update(Some(plan), status, context);
 }

@@ -36,6 +36,14 @@ pub enum Effect {
     ObserveStep(StepKey),
     /// Stop this step attempt, and keep its log and outputs.
     StopStep(StepKey),
+    /// Stop the remaining containers of a pod whose step attempt has finished, and keep its logs.
+    StopPod {
+        name: String,
+        /// UID, used as a precondition.
+        uid: String,
+        /// Name of the cluster. Empty for the operator's cluster.
+        cluster: String,
+    },
     /// Delete a pod whose step is recorded, or that is no longer needed.
     DeletePod {
         name: String,

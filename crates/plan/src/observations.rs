@@ -171,6 +171,8 @@ pub struct PodObservation {
     pub key: Option<StepKey>,
     pub terminated: bool,
     pub deleting: bool,
+    /// Whether only containers that an admission webhook has added still run, and the pod was not requested to stop yet.
+    pub has_leftover_containers: bool,
     /// Name of the cluster. Empty for the operator's cluster.
     pub cluster: String,
 }

@@ -19,6 +19,8 @@ pub enum Task {
     ConfirmAbsent(StepKey),
     /// Stop a step.
     Stop(StepKey),
+    /// Stop the containers of the pod with this UID.
+    StopPod(String),
     /// Delete the pod with this UID.
     DeletePod(String),
     /// Delete a tracked object.

@@ -1,7 +1,7 @@
 //! Builds the manifest of a helper pod and evaluates its state.
 
 use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::Resource;
 use serde_json::{Value, json};
 
@@ -12,6 +12,8 @@ use soak_api::{
     names::{OPERATOR_FIELD_MANAGER, label},
 };
 
+/// Name of the container that injects the fault.
+const CONTAINER: &str = "helper";
 /// Time for a helper to revert its fault after a request to stop.
 const GRACE_SECONDS: i64 = 30;
 /// Maximum duration of a helper that only reverts.
@@ -45,7 +47,7 @@ pub(super) fn manifest(settings: &HelperSettings, spec: &HelperPodSpec<'_>) -> V
         HelperCommand::Revert => (format!("{name}-undo"), REVERT_SECONDS),
     };
     let mut container = json!({
-        "name": "helper",
+        "name": CONTAINER,
         "image": settings.image,
         "command": command(spec),
         "securityContext": {
@@ -146,16 +148,21 @@ pub(super) enum HelperPodState {
     Exited(HelperExit),
 }
 
+/// Returns the status of the helper's container. An admission webhook can add other containers.
+fn container_status(pod: &Pod) -> Option<&ContainerStatus> {
+    pod.status.as_ref()?.container_statuses.as_ref()?.iter().find(|status| status.name == CONTAINER)
+}
+
 /// Returns the time at which a helper exited, rounded up to a whole second.
 pub(super) fn exited_at(pod: &Pod) -> Option<DateTime<Utc>> {
-    let state = pod.status.as_ref()?.container_statuses.as_ref()?.first()?.state.as_ref()?;
+    let state = container_status(pod)?.state.as_ref()?;
     DateTime::from_timestamp(state.terminated.as_ref()?.finished_at.as_ref()?.0.as_second() + 1, 0)
 }
 
 /// Returns the time at which a helper injected its fault. Uses the start of the container, because the pod becomes ready a few seconds
 /// later.
 pub(super) fn injected_at(pod: &Pod, now: DateTime<Utc>) -> DateTime<Utc> {
-    let container = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten()).next();
+    let container = container_status(pod);
     let started = container.and_then(|it| it.state.as_ref()).and_then(|state| match &state.running {
         Some(running) => running.started_at.as_ref(),
         None => state.terminated.as_ref()?.started_at.as_ref(),
@@ -169,7 +176,7 @@ pub(super) fn injected_at(pod: &Pod, now: DateTime<Utc>) -> DateTime<Utc> {
 
 pub(super) fn evaluate_pod(pod: &Pod) -> HelperPodState {
     let status = pod.status.clone().unwrap_or_default();
-    let container = status.container_statuses.iter().flatten().next();
+    let container = container_status(pod);
     let state = container.and_then(|it| it.state.clone()).unwrap_or_default();
     if let Some(terminated) = state.terminated {
         let details =

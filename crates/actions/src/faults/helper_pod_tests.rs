@@ -142,6 +142,16 @@ fn helper_exit_code_determines_result() {
 }
 
 #[test]
+fn added_container_does_not_decide_result_of_helper() {
+    let mut pod = terminated(4);
+    let statuses = pod.status.as_mut().unwrap().container_statuses.as_mut().unwrap();
+    let mut proxy = terminated(0).status.unwrap().container_statuses.unwrap().remove(0);
+    proxy.name = "a-proxy".into();
+    statuses.insert(0, proxy);
+    assert!(matches!(evaluate_pod(&pod), HelperPodState::Exited(HelperExit::NotStarted(_))));
+}
+
+#[test]
 fn fault_is_active_while_helper_pod_is_ready() {
     let with = |ready: bool, state: Value| {
         pod(&json!({

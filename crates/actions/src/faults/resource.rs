@@ -7,6 +7,7 @@ use super::{
     FaultContext, FaultKind, InjectionError, TOO_SLOW, injected, injection_failure, network_policy, read_failure,
     revert_failure,
 };
+use crate::declared_containers;
 use soak_api::{
     failureinjection::{FaultObject, JournalEntry, ObjectRef, RevertAction},
     fault::ResourceFault,
@@ -74,6 +75,9 @@ pub(super) async fn entry_with_preview(
         }]);
     }
     manifest["metadata"] = metadata;
+    if object.api_version == "v1" && object.kind == "Pod" {
+        declared_containers::annotate(&mut manifest);
+    }
     // The revert deletes a Job. An earlier deletion would look as if another client had ended the fault.
     if let Some(spec) = manifest.get_mut("spec").and_then(Value::as_object_mut).filter(|_| object.kind == "Job") {
         spec.remove("ttlSecondsAfterFinished");
@@ -200,6 +204,9 @@ fn workload_phase(object: &DynamicObject) -> Option<&str> {
     match (types.api_version.as_str(), types.kind.as_str()) {
         // The phase changes only some seconds later.
         ("v1", "Pod") if find_failed_container(object).is_some() => Some("Failed"),
+        ("v1", "Pod") if status["phase"] == "Running" && declared_containers::have_succeeded(object) == Some(true) => {
+            Some("Succeeded")
+        }
         ("v1", "Pod") => status["phase"].as_str(),
         ("batch/v1", "Job") if is_true("Failed") => Some("Failed"),
         ("batch/v1", "Job") if is_true("Complete") => Some("Succeeded"),
@@ -213,8 +220,7 @@ fn workload_phase(object: &DynamicObject) -> Option<&str> {
 
 /// Returns the state of a pod's container that has failed and won't restart.
 fn find_failed_container(pod: &DynamicObject) -> Option<&Value> {
-    let containers = pod.data["status"]["containerStatuses"].as_array()?;
-    let mut states = containers.iter().map(|container| &container["state"]["terminated"]);
+    let mut states = declared_containers::statuses(pod).map(|container| &container["state"]["terminated"]);
     let failed = states.find(|state| state["exitCode"].as_i64().is_some_and(|code| code != 0));
     failed.filter(|_| pod.data["spec"]["restartPolicy"] == "Never")
 }
@@ -238,8 +244,8 @@ fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
             }
         }
         Some(_) => {
-            let waiting = &object.data["status"]["containerStatuses"][0]["state"]["waiting"];
-            let reason = waiting["message"].as_str().or(waiting["reason"].as_str());
+            let mut waiting = declared_containers::statuses(object).map(|container| &container["state"]["waiting"]);
+            let reason = waiting.find_map(|it| it["message"].as_str().or(it["reason"].as_str()));
             let cause = reason.map_or_else(String::new, |it| format!(": {it}"));
             EntryObservation::Retrying { message: format!("{title} is not running yet{cause}") }
         }
@@ -370,6 +376,17 @@ mod tests {
             matches!(&seen, EntryObservation::Failed { message, .. } if message.ends_with("exit code 137: OOMKilled")),
             "{seen:?}"
         );
+    }
+
+    #[test]
+    fn pod_has_finished_although_added_container_runs() {
+        let statuses =
+            json!([{"name": "a", "state": {"running": {}}}, {"name": "stress", "state": {"terminated": {"exitCode": 0}}}]);
+        let pod = json!({
+            "apiVersion": "v1", "kind": "Pod", "metadata": {"annotations": {label::CONTAINERS: "stress"}},
+            "spec": {"restartPolicy": "Never"}, "status": {"phase": "Running", "containerStatuses": statuses},
+        });
+        assert_eq!(workload_phase(&serde_json::from_value(pod).unwrap()), Some("Succeeded"));
     }
 
     #[test]

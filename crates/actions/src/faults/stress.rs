@@ -16,6 +16,8 @@ use soak_api::{
 use soak_net::clock;
 use soak_plan::expr::parse_quantity;
 
+/// Name of the container that causes the load.
+const CONTAINER: &str = "stress";
 /// Time for the stress pod to start.
 const START_TIMEOUT: TimeDelta = TimeDelta::seconds(60);
 /// Memory and storage that the stress pod needs in addition to its load.
@@ -46,7 +48,10 @@ impl FaultKind for StressFault {
             manifest["spec"]["activeDeadlineSeconds"] = json!((until - clock::now() + START_TIMEOUT).num_seconds());
             let affected = Some(object_ref(&target, pod));
             let (entry, preview) = resource::entry_with_preview(ctx, manifest.clone(), index, affected.clone()).await?;
-            entries.push(match raise_limits(self, &preview.data["spec"]["containers"][0]["resources"]) {
+            // An admission webhook can add other containers.
+            let mut containers = preview.data["spec"]["containers"].as_array().into_iter().flatten();
+            let container = containers.find(|container| container["name"] == CONTAINER);
+            entries.push(match container.and_then(|container| raise_limits(self, &container["resources"])) {
                 None => entry,
                 Some(resources) => {
                     manifest["spec"]["containers"][0]["resources"] = resources;
@@ -114,7 +119,7 @@ fn pod_manifest(fault: &StressFault, image: &str, node: &str, until: &str) -> Va
             // The image or the platform sets the user: OpenShift rejects a fixed one.
             "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
             "containers": [{
-                "name": "stress",
+                "name": CONTAINER,
                 "image": image,
                 "command": command,
                 "securityContext": {

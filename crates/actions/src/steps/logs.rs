@@ -49,7 +49,7 @@ impl LogTail {
     }
 }
 
-/// Reads the last lines of a container's log. `container` defaults to the first container of the pod. `lines` and `bytes` are limited to
+/// Reads the last lines of a container's log. `container` defaults to the container of the step. `lines` and `bytes` are limited to
 /// [`MAX_LINES`] and [`MAX_BYTES`].
 ///
 /// The kubelet reads backwards from the end, so the size of the log does not matter. The parameter `limitBytes` would return the start of
@@ -110,7 +110,7 @@ pub struct ContainerLog {
     bytes: u64,
 }
 
-/// Reads the log of a pod's first container, as far as the node still has it.
+/// Reads the log of a step's container, as far as the node still has it.
 pub async fn read_log(cluster: &Cluster, run: &RunIdentity, pod: &str) -> Result<ContainerLog, ApiFailure> {
     let read = async {
         let mut stream = open(cluster, run, pod, main_container(cluster, run, pod), false).await?;
@@ -150,7 +150,7 @@ pub async fn stream_artifacts(cluster: &Cluster, run: &RunIdentity, pod: &str) -
     with_timeout(READ_TIMEOUT, open(cluster, run, pod, Some(ARTIFACTS_CONTAINER.into()), true)).await
 }
 
-/// Follows the log of a pod's first container from the start until it exits.
+/// Follows the log of a step's container from the start until it exits.
 ///
 /// Cancelling a read loses no data.
 pub async fn stream_log(cluster: &Cluster, run: &RunIdentity, pod: &str) -> Result<LogStream, ApiFailure> {
@@ -234,7 +234,8 @@ impl ContainerLog {
     }
 }
 
-fn pods(cluster: &Cluster, run: &RunIdentity) -> Result<Api<Pod>, ApiFailure> {
+/// Returns a client for the pods of a run that impersonates its service account.
+pub(super) fn pods(cluster: &Cluster, run: &RunIdentity) -> Result<Api<Pod>, ApiFailure> {
     let client = cluster
         .clients
         .client(&run.account())
@@ -242,7 +243,7 @@ fn pods(cluster: &Cluster, run: &RunIdentity) -> Result<Api<Pod>, ApiFailure> {
     Ok(Api::namespaced(client, &run.namespace))
 }
 
-/// Returns the name of the pod's first container, which the API server requires if the pod has several.
+/// Returns the name of the step's container, which the API server requires if the pod has several.
 fn main_container(cluster: &Cluster, run: &RunIdentity, pod: &str) -> Option<String> {
     Some(cluster.pods.find(&run.namespace, &run.uid, pod)?.main_container.as_ref()?.name.clone())
 }

@@ -52,7 +52,7 @@ pub use logs::{
     ContainerLog, LogTail, MAX_BYTES as MAX_LOG_BYTES, MAX_LINES as MAX_LOG_LINES, check_log, read_artifacts, read_log,
     read_tail, stream_artifacts, stream_log,
 };
-pub use pod::{delete_pod, next_check_at, observe_pods, step_key};
+pub use pod::{delete_pod, next_check_at, observe_pods, step_key, stop_pod};
 pub use tracked_objects::{DeleteResult, delete_tracked_object};
 pub use validate::validate;
 

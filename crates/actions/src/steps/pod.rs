@@ -3,7 +3,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 use kube::{
     Api,
-    api::{DeleteParams, DynamicObject, Preconditions},
+    api::{DeleteParams, DynamicObject, Patch, PatchParams, Preconditions},
 };
 use serde_json::{Value, json};
 
@@ -12,6 +12,7 @@ use super::{
     context::{RunIdentity, StartedStep, StepContext, StepHandle},
     create,
     dry_run::{self, DryRunError},
+    logs,
     object::{ObjectClient, ObjectError, PatchKind, WriteMode},
     permissions::ObjectAccess,
     pod_manifest::{self, PodParts},
@@ -49,6 +50,7 @@ pub fn observe_pods(cluster_name: &str, cluster: &Cluster, namespace: &str, run_
         key: pod.step_attempt.as_ref().map(step_key),
         terminated: pod.has_ended(),
         deleting: pod.deletion_timestamp.is_some(),
+        has_leftover_containers: pod.has_leftover_containers && pod.active_deadline_seconds != Some(1),
         cluster: cluster_name.to_owned(),
     };
     cluster.pods.pods_of_run(namespace, run_uid).iter().map(|pod| observe(pod)).collect()
@@ -56,11 +58,7 @@ pub fn observe_pods(cluster_name: &str, cluster: &Cluster, namespace: &str, run_
 
 /// Deletes the pod with this name and UID, if it exists.
 pub async fn delete_pod(cluster: &Cluster, run: &RunIdentity, name: &str, uid: &str) -> Result<(), ApiFailure> {
-    let client = cluster
-        .clients
-        .client(&run.account())
-        .map_err(|error| ApiFailure::definite(Class::Invalid, error.to_string()))?;
-    let pods: Api<k8s_openapi::api::core::v1::Pod> = Api::namespaced(client, &run.namespace);
+    let pods = logs::pods(cluster, run)?;
     let params = DeleteParams {
         preconditions: Some(Preconditions { uid: Some(uid.into()), resource_version: None }),
         ..DeleteParams::background()
@@ -69,6 +67,21 @@ pub async fn delete_pod(cluster: &Cluster, run: &RunIdentity, name: &str, uid: &
         Err(failure) if !matches!(failure.class, Class::NotFound | Class::Conflict) => Err(failure),
         _ => Ok(()),
     }
+}
+
+/// Stops the containers of the pod with this name and UID, if it exists. The pod and its logs remain.
+pub async fn stop_pod(cluster: &Cluster, run: &RunIdentity, name: &str, uid: &str) -> Result<(), ApiFailure> {
+    let (pods, patch) = (logs::pods(cluster, run)?, Patch::Merge(stop_patch(uid)));
+    match pods.patch_metadata(name, &PatchParams::default(), &patch).await.map_err(ApiFailure::from) {
+        Err(failure) if !matches!(failure.class, Class::NotFound | Class::Conflict) => Err(failure),
+        _ => Ok(()),
+    }
+}
+
+/// Returns a patch with a deadline in the past, so that the kubelet stops the containers. Unlike a deletion, this keeps the pod, its log and
+/// its outputs.
+fn stop_patch(uid: &str) -> Value {
+    json!({"metadata": {"uid": uid}, "spec": {"activeDeadlineSeconds": 1}})
 }
 
 /// Returns the environment variables that identify an attempt, so that workloads can be idempotent.
@@ -230,9 +243,7 @@ impl StepKind for PodStep {
         if target.get().await.is_ok_and(|pod| pod.is_none_or(|pod| pod.metadata.deletion_timestamp.is_some())) {
             return Ok(());
         }
-        // A deadline in the past lets the kubelet stop the containers. Unlike a deletion, this keeps the pod, its log and its outputs.
-        let patch = json!({"metadata": {"uid": pod.uid}, "spec": {"activeDeadlineSeconds": 1}});
-        match target.patch(PatchKind::Merge, None, &patch, WriteMode::Normal).await {
+        match target.patch(PatchKind::Merge, None, &stop_patch(&pod.uid), WriteMode::Normal).await {
             Ok(_) => Ok(()),
             Err(failure) if matches!(failure.class, Class::NotFound | Class::Conflict) => Ok(()),
             Err(failure) if failure.class == Class::Transient => Err(failure),

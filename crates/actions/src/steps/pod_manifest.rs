@@ -6,6 +6,7 @@ use super::{
     manifest::{as_object, coerce_all_to_strings, merge},
     pod_artifacts,
 };
+use crate::declared_containers;
 use soak_api::{names::label, step::PodStep};
 
 /// Directory in which the `files` of a step are mounted.
@@ -83,6 +84,7 @@ pub(super) fn build(mut pod: Value, parts: PodParts<'_>) -> Result<Value, String
     };
     let helper_image = parts.helper_image;
     set_required_fields(&mut manifest, parts, outputs_file);
+    declared_containers::annotate(&mut manifest);
     if let Some(artifacts) = artifacts {
         pod_artifacts::add(&mut manifest, &artifacts, helper_image)?;
     }
@@ -301,6 +303,7 @@ mod tests {
         );
         let containers = spec["containers"].as_array().unwrap();
         assert_eq!(containers.len(), 2);
+        assert_eq!(metadata["annotations"][label::CONTAINERS], "k6,sidecar");
         assert_eq!((&containers[0]["name"], &containers[0]["image"]), (&json!("k6"), &json!("i")));
         assert_eq!(containers[0]["resources"], json!({"limits": {"cpu": "1"}, "requests": {"cpu": "1"}}));
         let names: Vec<&str> =

@@ -481,6 +481,7 @@ fn next_run_attempt_waits_for_pods_of_previous_one() {
         key: Some(key),
         terminated: true,
         deleting: true,
+        has_leftover_containers: false,
         cluster: String::new(),
     };
     let reconcile = |world: &mut World| {

@@ -33,6 +33,18 @@ fn validated_run_starts_first_step_in_one_decision() {
 }
 
 #[test]
+fn leftover_containers_are_stopped_only_after_step_has_result() {
+    let mut world = World::new(json!({}));
+    world.settle();
+    let mut observations = world.observe();
+    observations.pods[0].has_leftover_containers = true;
+    let stops = |decision: Decision| decision.effects.iter().any(|effect| matches!(effect, Effect::StopPod { .. }));
+    assert!(!stops(world.decide(&observations)));
+    observations.steps.insert(world.created_pods[0].clone(), StepObservation::Finished(StepResult::succeeded()));
+    assert!(stops(world.decide(&observations)));
+}
+
+#[test]
 fn failed_step_is_retried_after_backoff() {
     let spec = spec_with_pod("say", json!({"retry": {"limit": 2, "backoff": "10s"}}));
     let mut world = World::new(spec).behavior("say", &[FAILS, FAILS, SUCCEEDS]);

@@ -302,6 +302,7 @@ impl World {
                     key: Some(pod.key.clone()),
                     terminated: matches!(self.observe_pod(pod), StepObservation::Finished(_)),
                     deleting: false,
+                    has_leftover_containers: false,
                     cluster: pod.cluster.clone().unwrap_or_default(),
                 })
                 .collect(),

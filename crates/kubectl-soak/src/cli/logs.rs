@@ -11,7 +11,7 @@ use std::{
 use futures::{AsyncBufReadExt, AsyncReadExt, StreamExt, TryStreamExt, future, stream, stream::BoxStream};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
-    Api,
+    Api, ResourceExt,
     api::LogParams,
     runtime::{WatchStreamExt, watcher},
 };
@@ -20,6 +20,7 @@ use super::{CliError, arguments::LogOptions, cluster::Cluster, print, print_stre
 use crate::report::RunRecords;
 use soak_api::{
     SoakRun, SoakRunSpec, SoakRunStatus,
+    names::label,
     records::{CycleRecord, StepRecord},
     status::{Outcome, SectionKind, StepState},
 };
@@ -188,7 +189,7 @@ fn print_missed(
     Ok(())
 }
 
-/// Returns the lines of a pod's first container.
+/// Returns the lines of a step's container.
 fn read_log(
     pods: Api<Pod>,
     pod: StepPod,
@@ -199,7 +200,9 @@ fn read_log(
         loop {
             // Without a name, the API server rejects pods with several containers.
             let Some(found) = pods.get_opt(&name).await? else { return Ok(None) };
-            let container = found.spec.and_then(|spec| Some(spec.containers.into_iter().next()?.name));
+            let declared = found.annotations().get(label::CONTAINERS).and_then(|names| names.split(',').next());
+            let first = || Some(found.spec.as_ref()?.containers.first()?.name.as_str());
+            let container = declared.or_else(first).map(str::to_owned);
             match pods.log_stream(&name, &LogParams { container, follow, tail_lines, ..LogParams::default() }).await {
                 Ok(log) => return Ok(Some(Box::pin(log))),
                 // The container has not started yet.

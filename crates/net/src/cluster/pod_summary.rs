@@ -26,6 +26,8 @@ const MAX_TERMINATION_MESSAGE: usize = 4_096;
 const MAX_COMMAND: usize = 4_096;
 /// Maximum number of init containers.
 const MAX_CONTAINERS: usize = 64;
+/// Maximum number of other containers: 64 of a step, and those that admission webhooks add.
+const MAX_REGULAR_CONTAINERS: usize = 128;
 /// Memory of a summary without its text, in bytes. Rounded up, because memory is reserved in units of this size.
 const BYTES_WITHOUT_TEXT: usize = 4_096;
 /// Maximum duration in a pod, in seconds. Calculations with the longest duration of the API would panic.
@@ -145,13 +147,15 @@ pub struct PodSummary {
     pub active_deadline_seconds: Option<i64>,
     /// Conditions that explain the failure of a step.
     pub conditions: Box<[PodCondition]>,
-    /// First container. Unset until the kubelet has reported its status.
+    /// Container of the step, which is the first one in its manifest. Unset until the kubelet has reported its status.
     pub main_container: Option<ContainerSummary>,
     pub init_containers: Box<[ContainerSummary]>,
-    /// Program of the first container.
+    /// Program of the step's container.
     pub command: ContainerCommand,
     /// Whether the spec has the container that provides the artifacts.
     pub has_artifacts_container: bool,
+    /// Whether the containers in the manifest have terminated, while one that an admission webhook has added keeps the pod running.
+    pub has_leftover_containers: bool,
     /// Whether the pod no longer exists. The other fields have their last known values.
     pub is_deleted: bool,
 }
@@ -172,8 +176,8 @@ pub struct WatchedPod {
 #[serde(default, rename_all = "camelCase")]
 pub struct WatchedPodSpec {
     active_deadline_seconds: Option<i64>,
-    #[serde(rename = "containers", deserialize_with = "first_item")]
-    main_container: Option<MainContainer>,
+    #[serde(deserialize_with = "first_items")]
+    containers: Vec<RegularContainer>,
     init_containers: Option<Vec<WatchedContainer>>,
     node_name: Option<String>,
     termination_grace_period_seconds: Option<i64>,
@@ -188,7 +192,7 @@ struct WatchedContainer {
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct MainContainer {
+struct RegularContainer {
     name: String,
     image: Option<String>,
     command: Option<Vec<String>>,
@@ -208,8 +212,8 @@ fn without_managed_fields<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     Ok(Metadata::deserialize(deserializer)?.rest)
 }
 
-/// Reads only the first item of a list.
-fn first_item<'de, D, T>(deserializer: D) -> Result<Option<T>, D::Error>
+/// Reads only the first [`MAX_REGULAR_CONTAINERS`] items of a list.
+fn first_items<'de, D, T>(deserializer: D) -> Result<Vec<T>, D::Error>
 where
     D: Deserializer<'de>,
     T: Deserialize<'de>,
@@ -217,18 +221,22 @@ where
     struct First<T>(PhantomData<T>);
 
     impl<'de, T: Deserialize<'de>> Visitor<'de> for First<T> {
-        type Value = Option<T>;
+        type Value = Vec<T>;
 
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             f.write_str("a list")
         }
 
         fn visit_unit<E>(self) -> Result<Self::Value, E> {
-            Ok(None)
+            Ok(Vec::new())
         }
 
         fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self::Value, A::Error> {
-            let first = items.next_element()?;
+            let mut first = Vec::new();
+            while first.len() < MAX_REGULAR_CONTAINERS {
+                let Some(item) = items.next_element()? else { return Ok(first) };
+                first.push(item);
+            }
             while items.next_element::<IgnoredAny>()?.is_some() {}
             Ok(first)
         }
@@ -339,9 +347,14 @@ impl PodSummary {
             .filter(|container| container.restart_policy.as_deref() == Some("Always"))
             .map(|container| container.name.as_str())
             .collect();
-        let first = spec.main_container.unwrap_or_default();
-        let mut main =
-            status.container_statuses.unwrap_or_default().into_iter().find(|container| container.name == first.name);
+        // Pods of earlier versions of the operator lack the annotation.
+        let declared = annotations.get(label::CONTAINERS).map(String::as_str);
+        let main_name = declared.and_then(|names| names.split(',').next());
+        let first = spec.containers.into_iter().find(|container| main_name.is_none_or(|name| container.name == name));
+        let first = first.unwrap_or_default();
+        let statuses = status.container_statuses.unwrap_or_default();
+        let has_leftover_containers = declared.is_some_and(|names| has_leftover_containers(names, &statuses));
+        let mut main = statuses.into_iter().find(|container| container.name == first.name);
         let image_id = main.as_mut().map(|main| std::mem::take(&mut main.image_id));
         let conditions = status
             .conditions
@@ -385,6 +398,7 @@ impl PodSummary {
                 .collect(),
             command: summarize_command(first, image_id),
             has_artifacts_container: sidecars.contains(&ARTIFACTS_CONTAINER),
+            has_leftover_containers,
             is_deleted: false,
         })
     }
@@ -409,12 +423,12 @@ impl PodSummary {
         self.init_containers.iter().find(|container| container.name == ARTIFACTS_CONTAINER && container.is_sidecar)
     }
 
-    /// Returns whether the first container has started.
+    /// Returns whether the step's container has started.
     pub fn has_started(&self) -> bool {
         self.main_container.as_ref().is_some_and(|main| !matches!(main.state, ContainerState::Waiting { .. }))
     }
 
-    /// Returns whether the first container or the whole pod has finished.
+    /// Returns whether the step's container or the whole pod has finished.
     pub fn has_ended(&self) -> bool {
         self.is_deleted
             || matches!(self.phase.as_str(), "Succeeded" | "Failed")
@@ -445,6 +459,14 @@ fn parse_step_attempt(labels: &Map, annotations: &Map) -> Option<StepAttemptKey>
     })
 }
 
+/// Returns whether all containers with the `declared` names have terminated, and another one has not.
+fn has_leftover_containers(declared: &str, statuses: &[WatchedContainerStatus]) -> bool {
+    let statuses = || statuses.iter().take(MAX_REGULAR_CONTAINERS);
+    let has_ended = |status: &WatchedContainerStatus| status.state.as_ref().is_some_and(|it| it.terminated.is_some());
+    let mut names = declared.split(',').take(MAX_REGULAR_CONTAINERS);
+    names.all(|name| statuses().any(|status| status.name == name && has_ended(status))) && !statuses().all(has_ended)
+}
+
 fn summarize_container(status: WatchedContainerStatus, sidecar: bool) -> ContainerSummary {
     let WatchedState { running, terminated, waiting } = status.state.unwrap_or_default();
     let state = if let Some(terminated) = terminated {
@@ -473,8 +495,8 @@ fn summarize_container(status: WatchedContainerStatus, sidecar: bool) -> Contain
     }
 }
 
-fn summarize_command(container: MainContainer, image_id: Option<String>) -> ContainerCommand {
-    let MainContainer { name: _, image, command, args, working_dir } = container;
+fn summarize_command(container: RegularContainer, image_id: Option<String>) -> ContainerCommand {
+    let RegularContainer { name: _, image, command, args, working_dir } = container;
     let mut room = MAX_COMMAND;
     let mut truncate_all = |list: Option<Vec<String>>| {
         let mut kept = Vec::new();
@@ -549,12 +571,31 @@ mod tests {
     }
 
     #[test]
+    fn container_of_step_is_found_by_name() {
+        let (running, failed) = (json!({"running": {}}), json!({"terminated": {"exitCode": 1}}));
+        for (declared, upload, has_leftovers) in
+            [("load", &running, true), ("load,upload", &running, false), ("load,upload", &failed, true)]
+        {
+            let states = [("proxy", &running), ("load", &failed), ("upload", upload)];
+            let pod = json!({
+                "metadata": {"name": "p", "uid": "1", "annotations": {label::CONTAINERS: declared}},
+                "spec": {"containers": states.map(|(name, _)| json!({"name": name, "image": name}))},
+                "status": {"containerStatuses": states.map(|(name, state)| json!({"name": name, "state": state}))},
+            });
+            let run = RunRef { kind: WakeupKind::Run, namespace: "n".into(), name: "r".into(), uid: "u".into() };
+            let pod = PodSummary::from_run_pod(serde_json::from_value(pod).unwrap(), run).unwrap();
+            assert!(pod.has_ended());
+            assert_eq!((pod.command.image.as_str(), pod.has_leftover_containers), ("load", has_leftovers), "{declared}");
+        }
+    }
+
+    #[test]
     fn long_command_is_cut_between_lines() {
         let script = "secret-value\n".repeat(1_000);
-        let container = MainContainer { args: Some(vec![script, "next".into()]), ..MainContainer::default() };
+        let container = RegularContainer { args: Some(vec![script, "next".into()]), ..RegularContainer::default() };
         let args = summarize_command(container, None).args;
         assert!(args[0].len() <= MAX_COMMAND && args[0].ends_with("secret-value\n…"), "{args:?}");
-        let many = MainContainer { args: Some(vec![String::new(); 1_000_000]), ..MainContainer::default() };
+        let many = RegularContainer { args: Some(vec![String::new(); 1_000_000]), ..RegularContainer::default() };
         assert!(summarize_command(many, None).args.len() <= MAX_COMMAND / 16);
     }
 
