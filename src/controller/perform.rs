@@ -175,14 +175,15 @@ fn task_for(effect: &Effect, run: &SoakRun, cache: &RunCache) -> Option<Task> {
 
 /// Returns the task that finds out the state of an active step without certain observations. A step that another
 /// process started is observed first. If a step has no observations for some time, the operator checks whether it
-/// exists.
+/// exists. The same task reads a result that no watch has.
 fn check_step(key: &StepKey, cache: &RunCache) -> Option<Task> {
     let known = cache.step(key);
     if known.final_observation.is_some() || cache.is_busy(key) {
         return None;
     }
-    if known.handle.is_none() {
-        return Some(Task::Resume(key.clone()));
+    let Some(handle) = &known.handle else { return Some(Task::Resume(key.clone())) };
+    if handle.needs_request() {
+        return Some(Task::ConfirmAbsent(key.clone()));
     }
     known.unknown_since.filter(|since| since.elapsed() >= UNKNOWN_CHECK_DELAY).map(|_| Task::ConfirmAbsent(key.clone()))
 }

@@ -277,6 +277,12 @@ impl Redactor {
                     failure.reason = text::cut(&failure.reason, text::REASON);
                     failure.message = clean(std::mem::take(&mut failure.message));
                 }
+                if let Some(pods) = &mut end.failed_pods {
+                    pods.log = clean(std::mem::take(&mut pods.log));
+                    for failure in &mut pods.failures {
+                        failure.message = clean(std::mem::take(&mut failure.message));
+                    }
+                }
                 for value in end.outputs.values_mut() {
                     if let OutputValue::Text(text) = value {
                         *text = self.redact(std::mem::take(text));

@@ -17,6 +17,7 @@ mod kubectl_soak;
 mod lifecycle;
 mod many_cycles;
 mod metrics;
+mod misread_input;
 mod monitors;
 mod mutex;
 mod object_store;
@@ -29,6 +30,7 @@ mod release;
 mod releases;
 mod replicas;
 mod schedules;
+mod sidecar_webhook;
 mod steps;
 #[path = "../support/mod.rs"]
 mod support;

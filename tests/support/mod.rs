@@ -133,7 +133,8 @@ impl Namespace {
         let plural = format!("{}s", kind.to_lowercase());
         let version = object["apiVersion"].as_str().unwrap();
         let root = if version.contains('/') { format!("/apis/{version}") } else { format!("/api/{version}") };
-        let parent = if kind == "Namespace" || kind.starts_with("ClusterRole") {
+        let parent = if kind == "Namespace" || kind.starts_with("ClusterRole") || kind.ends_with("WebhookConfiguration")
+        {
             String::new()
         } else {
             format!("/namespaces/{}", self.name)

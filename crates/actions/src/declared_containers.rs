@@ -48,7 +48,8 @@ mod tests {
         ] {
             let mut pod = json!({"spec": {"restartPolicy": policy, "containers": [{"name": "load"}]}});
             annotate(&mut pod);
-            pod["status"]["containerStatuses"] = json!([{"name": "a", "state": proxy}, {"name": "load", "state": load}]);
+            pod["status"]["containerStatuses"] =
+                json!([{"name": "a", "state": proxy}, {"name": "load", "state": load}]);
             assert_eq!(have_succeeded(&serde_json::from_value(pod).unwrap()), expected, "{policy} {proxy} {load}");
         }
     }

@@ -23,7 +23,8 @@ pub use cluster::{ClusterStatus, MutexStatus, is_same_cluster};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};
 pub use section::{
-    Failure, FailureClass, OutputValue, PhaseStatus, PreviousAttempt, SectionKind, SectionStatus, StepState, StepStatus,
+    FailedPods, Failure, FailureClass, OutputValue, PhaseStatus, PreviousAttempt, SectionKind, SectionStatus,
+    StepState, StepStatus,
 };
 pub use stored::CheckpointError;
 

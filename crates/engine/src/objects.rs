@@ -256,7 +256,8 @@ pub(super) fn stop_leftover_containers(status: &SoakRunStatus, context: &mut Con
         let mut steps = section.phases.iter().filter(|phase| phase.name == key.phase).flat_map(|phase| &phase.steps);
         let step = steps.find(|step| step.name == key.step);
         (key.run_attempt, key.section, key.cycle) == (status.attempt, section.section, section.cycle)
-            && step.is_some_and(|step| step.attempt > key.attempt || step.attempt == key.attempt && !step.state.is_live())
+            && step
+                .is_some_and(|step| step.attempt > key.attempt || step.attempt == key.attempt && !step.state.is_live())
     };
     let pods = context.observations.pods.iter().filter(|pod| pod.has_leftover_containers && !pod.deleting);
     for pod in pods.filter(|pod| pod.key.as_ref().is_some_and(has_finished)).take(MAX_POD_DELETIONS) {

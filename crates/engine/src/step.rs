@@ -130,6 +130,7 @@ fn reset_for_next_attempt(step: &mut StepStatus, started_at: DateTime<Utc>) {
     (step.running_at, step.stop_requested_at, step.finished_at, step.retry_at) = (None, None, None, None);
     (step.transient, step.class, step.pod, step.node, step.exit_code) = (None, None, None, None, None);
     step.outputs.clear();
+    step.failed_pods = None;
 }
 
 /// Keeps a step waiting while its cluster is unreachable. The attempt fails after the timeout of the step. If the credentials were deleted with the
@@ -566,8 +567,22 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
 
 /// Ends an attempt with its observed result.
 fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResult, context: &mut Context<'_>) {
-    let StepResult { failure, outputs, exit_code, running_at, finished_at, pod, node, skipped: _, had_outage: _ } =
-        result;
+    let StepResult {
+        failure,
+        outputs,
+        exit_code,
+        running_at,
+        finished_at,
+        pod,
+        node,
+        failed_pods,
+        skipped: _,
+        had_outage: _,
+    } = result;
+    step.failed_pods = failed_pods;
+    for failure in step.failed_pods.iter_mut().flat_map(|pods| &mut pods.failures) {
+        failure.message = text::cut(&failure.message, text::MESSAGE);
+    }
     step.running_at = step.running_at.or(running_at);
     step.finished_at = Some(
         finished_at

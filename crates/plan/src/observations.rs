@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::Range};
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::monitor::MonitorObservation;
-use soak_api::status::{BaselineData, Failure, OutputValue, RecordRef, SectionKind, is_same_cluster};
+use soak_api::status::{BaselineData, FailedPods, Failure, OutputValue, RecordRef, SectionKind, is_same_cluster};
 
 /// Time that watches need to report the current state after an interruption. Until then, nothing times out.
 pub const CATCH_UP_TIME: TimeDelta = TimeDelta::seconds(10);
@@ -39,6 +39,8 @@ pub struct StepResult {
     pub finished_at: Option<DateTime<Utc>>,
     pub pod: Option<String>,
     pub node: Option<String>,
+    /// Failed pods of a Job, even if the Job has succeeded.
+    pub failed_pods: Option<Box<FailedPods>>,
     /// Reason and message if the step had nothing to do. It counts as skipped unless it failed.
     pub skipped: Option<Box<(String, String)>>,
     /// Whether downtime or failed requests of the operator may have delayed the step.

@@ -15,7 +15,7 @@ pub enum Task {
     Start(StepKey),
     /// Observe a step that an earlier process started.
     Resume(StepKey),
-    /// Check that a step attempt has left no objects.
+    /// Check that a step attempt has left no objects, or read a result that no watch has.
     ConfirmAbsent(StepKey),
     /// Stop a step.
     Stop(StepKey),

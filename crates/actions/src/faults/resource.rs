@@ -380,8 +380,7 @@ mod tests {
 
     #[test]
     fn pod_has_finished_although_added_container_runs() {
-        let statuses =
-            json!([{"name": "a", "state": {"running": {}}}, {"name": "stress", "state": {"terminated": {"exitCode": 0}}}]);
+        let statuses = json!([{"name": "a", "state": {"running": {}}}, {"name": "stress", "state": {"terminated": {"exitCode": 0}}}]);
         let pod = json!({
             "apiVersion": "v1", "kind": "Pod", "metadata": {"annotations": {label::CONTAINERS: "stress"}},
             "spec": {"restartPolicy": "Never"}, "status": {"phase": "Running", "containerStatuses": statuses},

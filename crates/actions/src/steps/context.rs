@@ -186,6 +186,7 @@ pub struct StepHandle {
     /// Error of the request to create the object.
     pub(super) create_error: Option<String>,
     pub(super) existed: AtomicBool,
+    pub(super) needs_request: AtomicBool,
 }
 
 impl StepHandle {
@@ -197,6 +198,16 @@ impl StepHandle {
     /// Returns whether the watch has not caught up, or the object of a failed create request has not appeared.
     pub fn is_outdated(&self) -> bool {
         self.lease.as_ref().is_some_and(Lease::is_outdated) || self.pending_until.is_some() && !self.existed()
+    }
+
+    /// Returns whether the attempt has finished, but only [`confirm_absent`](super::confirm_absent) can read its complete result.
+    pub fn needs_request(&self) -> bool {
+        self.needs_request.load(Ordering::Relaxed)
+    }
+
+    /// Records whether the result of the attempt needs a request.
+    pub(super) fn set_needs_request(&self, needs_request: bool) {
+        self.needs_request.store(needs_request, Ordering::Relaxed);
     }
 
     /// Records that the attempt's object exists.

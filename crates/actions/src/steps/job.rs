@@ -1,11 +1,7 @@
 //! `job`: creates a Job, for steps that need completions, parallelism or a pod failure policy.
 
 use chrono::{DateTime, Utc};
-use k8s_openapi::api::core::v1::Pod;
-use kube::{
-    Api,
-    api::{DynamicObject, ListParams},
-};
+use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
 use super::{
@@ -13,6 +9,7 @@ use super::{
     context::{StartedStep, StepContext, StepHandle, failed_request, run_labels, running},
     create,
     dry_run::{self, DryRunError},
+    job_pods,
     manifest::{as_object, coerce_all_to_strings},
     object::{
         ObjectClient, ObjectError, PatchKind, WatchedObject, WriteMode, not_ready, watched_object, with_readiness,
@@ -21,6 +18,7 @@ use super::{
     pod::{environment_variables, round_up_seconds},
     pod_manifest::{add_env, check_containers},
 };
+use crate::declared_containers;
 use soak_api::{
     names::{label, reason},
     step::{JobStep, ResourceRef},
@@ -79,6 +77,7 @@ fn build(mut job: Value, ctx: &StepContext<'_>) -> Value {
             coerce_all_to_strings(container.get_mut("args"));
         }
     }
+    declared_containers::annotate(&mut job["spec"]["template"]);
     job
 }
 
@@ -103,7 +102,8 @@ async fn watch_job(ctx: &StepContext<'_>) -> Result<(ObjectClient, StepHandle), 
 }
 
 impl StepKind for JobStep {
-    const PERMISSIONS: &'static str = "`create`, `get`, `patch`, `delete`, `list` and `watch` on `jobs`";
+    const PERMISSIONS: &'static str = "`create`, `get`, `patch`, `delete`, `list` and `watch` on `jobs`. To record the exit codes \
+        and logs of failed pods, also `list` on `pods` and `get` on `pods/log`";
 
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         let manifest = match manifest(ctx, self) {
@@ -129,29 +129,15 @@ impl StepKind for JobStep {
     }
 
     fn observe(&self, ctx: &StepContext<'_>, handle: &StepHandle, _now: DateTime<Utc>) -> StepObservation {
-        let Some(lease) = &handle.lease else { return StepObservation::Unknown };
-        match watched_object(lease) {
-            // The watch may not have received the Job yet. `confirm_absent` checks whether it exists.
-            WatchedObject::Object(Value::Null) => StepObservation::Unknown,
-            WatchedObject::Object(job) => {
-                if !is_created_by_run(ctx, &job) {
-                    return StepObservation::Unknown;
-                }
-                handle.mark_existing();
-                super::create::unless_deleted(ctx, job, |job| {
-                    let observation = evaluate_job(&job, ctx.stop_requested_at.is_some());
-                    let observation = unless_suspended(ctx, &job, observation);
-                    if ctx.step.background && ctx.step.ready_condition.is_none() {
-                        return require_pod(&job, observation);
-                    }
-                    with_readiness(ctx, job, observation)
-                })
-            }
-            WatchedObject::Unavailable(observation) => not_ready(observation),
-        }
+        let (observation, pods) = observe_job(ctx, handle);
+        handle.set_needs_request(pods.is_some());
+        if pods.is_some() { StepObservation::Unknown } else { observation }
     }
 
     async fn confirm_absent(&self, ctx: &StepContext<'_>, handle: Option<&StepHandle>) -> StepObservation {
+        if let Some((StepObservation::Finished(result), Some(pods))) = handle.map(|handle| observe_job(ctx, handle)) {
+            return StepObservation::Finished(pods.add_failures(ctx, result).await);
+        }
         match job_client(ctx).await {
             Ok(target) => create::confirm_absent(ctx, &target, handle, |object| create::is_owned(ctx, object)).await,
             Err(ObjectError::Invalid(result)) => StepObservation::Finished(result),
@@ -167,7 +153,7 @@ impl StepKind for JobStep {
         };
         // A new deadline would hide that the Job is already failing.
         if let Some(job) = target.get().await?
-            && is_failing(&target, &job).await?
+            && is_failing(ctx, &job).await?
         {
             return Ok(());
         }
@@ -196,8 +182,30 @@ impl StepKind for JobStep {
     }
 }
 
-/// Returns whether a Job is about to fail. Also lists its failed pods if permitted, because the Job's status may not show them yet.
-async fn is_failing(target: &ObjectClient, job: &DynamicObject) -> Result<bool, ApiFailure> {
+/// Returns the state of an attempt from the watch of its Job. If the attempt has finished and pods may have failed, also returns them.
+fn observe_job(ctx: &StepContext<'_>, handle: &StepHandle) -> (StepObservation, Option<job_pods::JobPods>) {
+    let job = match handle.lease.as_ref().map(watched_object) {
+        Some(WatchedObject::Object(job)) if is_created_by_run(ctx, &job) => job,
+        Some(WatchedObject::Unavailable(observation)) => return (not_ready(observation), None),
+        // The watch may not have received the Job yet. `confirm_absent` checks whether it exists.
+        Some(WatchedObject::Object(_)) | None => return (StepObservation::Unknown, None),
+    };
+    handle.mark_existing();
+    let pods = job_pods::JobPods::with_failures(&job);
+    let observation = create::unless_deleted(ctx, job, |job| {
+        let observation = evaluate_job(&job, ctx.stop_requested_at.is_some());
+        let observation = unless_suspended(ctx, &job, observation);
+        if ctx.step.background && ctx.step.ready_condition.is_none() {
+            return require_pod(&job, observation);
+        }
+        with_readiness(ctx, job, observation)
+    });
+    let has_finished = matches!(observation, StepObservation::Finished(_));
+    (observation, pods.filter(|_| has_finished))
+}
+
+/// Returns whether a Job is about to fail. Also lists its pods if permitted, because the Job's status may not show their failures yet.
+async fn is_failing(ctx: &StepContext<'_>, job: &DynamicObject) -> Result<bool, ApiFailure> {
     let mut conditions = job.data["status"]["conditions"].as_array().into_iter().flatten();
     if conditions.any(|it| it["type"] == "FailureTarget" && it["status"] == "True") {
         return Ok(true);
@@ -206,14 +214,9 @@ async fn is_failing(target: &ObjectClient, job: &DynamicObject) -> Result<bool, 
     if spec["backoffLimit"] != 0 || spec["suspend"] == true || !spec["podFailurePolicy"].is_null() {
         return Ok(false);
     }
-    let failed = ListParams::default()
-        .labels(&format!("batch.kubernetes.io/controller-uid={}", uid(job)))
-        .fields("status.phase=Failed")
-        .limit(1);
-    let pods = Api::<Pod>::namespaced(target.client.clone(), &target.namespace);
-    match pods.list_metadata(&failed).await.map_err(ApiFailure::from) {
+    match job_pods::reveal_failure(ctx, uid(job)).await {
         Err(failure) if failure.class == Class::Transient => Err(failure),
-        result => Ok(result.is_ok_and(|pods| !pods.items.is_empty())),
+        result => Ok(result.unwrap_or(false)),
     }
 }
 

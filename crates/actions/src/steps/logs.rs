@@ -62,14 +62,21 @@ pub async fn read_tail(
     lines: u32,
     bytes: usize,
 ) -> Result<LogTail, ApiFailure> {
-    let pods = pods(cluster, run)?;
+    let container = container.map(Into::into).or_else(|| main_container(cluster, run, pod));
+    read_tail_with(&pods(cluster, run)?, pod, LogParams { container, ..LogParams::default() }, lines, bytes).await
+}
+
+/// Reads the last lines of the log that `params` selects, see [`read_tail`].
+pub(super) async fn read_tail_with(
+    pods: &Api<Pod>,
+    pod: &str,
+    params: LogParams,
+    lines: u32,
+    bytes: usize,
+) -> Result<LogTail, ApiFailure> {
     let lines = lines.min(MAX_LINES);
-    let params = LogParams {
-        container: container.map(Into::into).or_else(|| main_container(cluster, run, pod)),
-        // One additional line shows whether the log is longer.
-        tail_lines: Some(i64::from(lines) + 1),
-        ..LogParams::default()
-    };
+    // One additional line shows whether the log is longer.
+    let params = LogParams { tail_lines: Some(i64::from(lines) + 1), ..params };
     let read = async {
         let mut stream = std::pin::pin!(pods.log_stream(pod, &params).await?);
         let mut end = TailBuffer::new(bytes.min(MAX_BYTES));

@@ -18,6 +18,7 @@ mod dry_run;
 mod http;
 mod inject;
 mod job;
+mod job_pods;
 mod list;
 mod logs;
 pub(crate) mod manifest;
@@ -135,7 +136,8 @@ pub fn observe(ctx: &StepContext<'_>, handle: &StepHandle, now: DateTime<Utc>) -
     each_kind!(&ctx.step.action, step => step.observe(ctx, handle, now))
 }
 
-/// Asks the API server whether an attempt left any object. [`StepObservation::Absent`] is certain.
+/// Asks the API server whether an attempt left any object. [`StepObservation::Absent`] is certain. Also returns the result of an
+/// attempt for which [`StepHandle::needs_request`] is true.
 ///
 /// Don't call it while [`begin`] runs for the same attempt.
 pub async fn confirm_absent(ctx: &StepContext<'_>, handle: Option<&StepHandle>) -> StepObservation {

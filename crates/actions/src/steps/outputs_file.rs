@@ -90,9 +90,10 @@ fn to_output(name: String, value: &Value) -> Result<(String, OutputValue), Strin
     check_name(&name)?;
     match to_output_value(value) {
         Ok(value) => Ok((name, value)),
-        Err(problem) if value.is_object() || value.is_array() => {
-            Err(format!("output {name} {problem}; select one value, as in jq '{{value: .{name}{}}}'", first_path(value)))
-        }
+        Err(problem) if value.is_object() || value.is_array() => Err(format!(
+            "output {name} {problem}; select one value, as in jq '{{value: .{name}{}}}'",
+            first_path(value)
+        )),
         Err(problem) => Err(format!("output {name} {problem}")),
     }
 }
@@ -168,14 +169,15 @@ mod tests {
     #[test]
     fn values_of_pairs_have_types() {
         let outputs = parse("a=.5\nb=-1e3\nok=true\nid=007\nquoted=\"1\"\nnote=two words\np-95=1\nurl=/?a=b").unwrap();
-        let expected =
-            json!({"a": 0.5, "b": -1000.0, "ok": true, "id": "007", "quoted": "1", "note": "two words", "url": "/?a=b"});
+        let expected = json!({"a": 0.5, "b": -1000.0, "ok": true, "id": "007", "quoted": "1", "note": "two words", "url": "/?a=b"});
         assert_eq!(json!(outputs), expected);
     }
 
     #[test]
     fn logs_and_ambiguous_values_have_no_outputs() {
-        for message in ["started\n{\"v\": 900}\n{\"v\": 1}", "v=900\nv=1", "port=80\nrefused", "set v=1", "done\n{a, b}"] {
+        for message in
+            ["started\n{\"v\": 900}\n{\"v\": 1}", "v=900\nv=1", "port=80\nrefused", "set v=1", "done\n{a, b}"]
+        {
             assert_eq!(parse(message), Ok(Outputs::new()), "{message}");
         }
     }

@@ -388,7 +388,7 @@ pub(super) fn next_check_at(pod: &PodSummary) -> Option<DateTime<Utc>> {
 }
 
 /// Returns the last lines of a termination message as the end of a sentence. The last line of a log usually has the cause.
-fn describe_message(text: &str) -> String {
+pub(super) fn describe_message(text: &str) -> String {
     // The first line can lack its beginning. The redaction would not find the rest of a secret value.
     let is_cut = LOG_END_LENGTHS.contains(&text.len());
     let text = if is_cut { text.split_once('\n').map_or("", |(_, lines)| lines) } else { text };

@@ -7,7 +7,8 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::record::{CycleRecord, CycleSchema, Environment, LogRecord, PhaseRecord, RunRef, StepRecord};
 use crate::{
     status::{
-        Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, SectionKind, SectionStatus, StepState, StepStatus,
+        FailedPods, Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, SectionKind, SectionStatus, StepState,
+        StepStatus,
     },
     text::cut,
 };
@@ -136,7 +137,10 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogTail>) -> StepRecor
         exit_code,
         outputs,
         previous_attempts,
+        failed_pods,
     } = step;
+    let failed_pods = failed_pods.as_deref();
+    let pod_failures = failed_pods.into_iter().flat_map(|pods| &pods.failures);
     let (ran, pending) = times(*started_at, *running_at, *finished_at, pod.is_some());
     StepRecord {
         name: cut(name, WORD),
@@ -161,10 +165,10 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogTail>) -> StepRecor
         timeout_seconds: None,
         container: None,
         exit_code: *exit_code,
-        log: pod.as_ref().and_then(|pod| logs.get(pod)).map(log_record),
+        log: pod.as_ref().and_then(|pod| logs.get(pod)).map(log_record).or_else(|| failed_pod_log(failed_pods?)),
         artifacts: None,
         reproduce: None,
-        previous_attempts: previous_attempts.iter().map(previous_attempt).collect(),
+        previous_attempts: previous_attempts.iter().chain(pod_failures).map(previous_attempt).collect(),
     }
 }
 
@@ -221,6 +225,12 @@ fn failure_record(failure: &Failure) -> Failure {
 
 fn log_record(tail: &LogTail) -> LogRecord {
     LogRecord { text: tail.text.clone(), truncated: tail.truncated, bytes: tail.bytes, file: tail.file.clone() }
+}
+
+fn failed_pod_log(pods: &FailedPods) -> Option<LogRecord> {
+    let FailedPods { failures: _, log, is_log_truncated } = pods;
+    let record = LogRecord { text: log.clone(), truncated: *is_log_truncated, bytes: log.len() as u64, file: None };
+    (!log.is_empty()).then_some(record)
 }
 
 /// Returns a time span in seconds. It is negative if the clock was set back, and then counts as zero.

@@ -213,7 +213,7 @@ pub struct StepRecord {
     /// Exit code of the pod's first container.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
-    /// End of the last attempt's log.
+    /// End of the last attempt's log. For a `job` step, end of the log of the last failed pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<LogRecord>,
     /// Files that the last attempt produced. Unset if the step stores none.
@@ -222,9 +222,16 @@ pub struct StepRecord {
     /// Command that repeats a failed step with the same inputs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reproduce: Option<String>,
-    /// Last five earlier attempts, oldest first.
+    /// Last five earlier attempts, oldest first. For a `job` step, the failed pods of the last attempt follow, with that attempt's number.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous_attempts: Vec<PreviousAttempt>,
+}
+
+impl StepRecord {
+    /// Returns whether an item of `previous_attempts` is a failed pod of the step's last Job.
+    pub fn is_failed_pod(&self, attempt: &PreviousAttempt) -> bool {
+        self.kind.as_deref() == Some("job") && attempt.attempt == self.attempts
+    }
 }
 
 /// Result of a phase, with the steps of its last attempt.

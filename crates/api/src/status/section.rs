@@ -114,7 +114,7 @@ impl OutputValue {
     }
 }
 
-/// Earlier attempt of a step.
+/// Earlier attempt of a step, or failed pod of its Job.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PreviousAttempt {
@@ -138,6 +138,21 @@ pub struct PreviousAttempt {
     /// Exit code of the pod's first container.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
+}
+
+/// Failed pods of a Job. The status keeps them, because the Job is deleted before the record is stored.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FailedPods {
+    /// Failures, oldest first. Each has the number of the step attempt that created the Job.
+    #[serde(default)]
+    pub failures: Vec<PreviousAttempt>,
+    /// Last lines of the log of the last failure.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub log: String,
+    /// Whether earlier lines of the log are missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_log_truncated: bool,
 }
 
 /// State of a step.
@@ -222,6 +237,9 @@ pub struct StepStatus {
     /// Last five earlier attempts, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous_attempts: Vec<PreviousAttempt>,
+    /// Failed pods of the current attempt of a `job` step.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_pods: Option<Box<FailedPods>>,
 }
 
 impl StepStatus {

@@ -344,7 +344,8 @@ impl ClusterHealth {
     }
 }
 
-/// Returns the checkpoint of a state. If it is too long, provisional samples and messages of earlier attempts are omitted.
+/// Returns the checkpoint of a state. If it is too long, provisional samples, messages of earlier attempts and details of failed pods
+/// are omitted.
 fn write(status: &SoakRunStatus) -> serde_json::Result<String> {
     let text = encode(status)?;
     if text.len() <= MAX_BYTES {
@@ -353,10 +354,13 @@ fn write(status: &SoakRunStatus) -> serde_json::Result<String> {
     let mut short = status.clone();
     short.checks.iter_mut().for_each(|checks| checks.provisional_samples.clear());
     let phases = short.current_section.iter_mut().flat_map(|section| &mut section.phases);
-    phases
-        .flat_map(|phase| &mut phase.steps)
-        .flat_map(|step| &mut step.previous_attempts)
-        .for_each(|past| past.message.clear());
+    for step in phases.flat_map(|phase| &mut phase.steps) {
+        step.previous_attempts.iter_mut().for_each(|past| past.message.clear());
+        if let Some(pods) = &mut step.failed_pods {
+            let last = pods.failures.pop().map(|last| super::PreviousAttempt { message: String::new(), ..last });
+            **pods = super::FailedPods { failures: last.into_iter().collect(), ..super::FailedPods::default() };
+        }
+    }
     encode(&short)
 }
 

@@ -68,7 +68,7 @@ pub fn set(mut run: Value, parameters: &[(String, String)]) -> Result<Value, Cli
     }
     let mut known = KnownParameters { names, ..KnownParameters::default() };
     known.add_references(&run["spec"]);
-    let available = Vec::from_iter(known.names.iter().map(String::as_str)).join(", ");
+    let available = known.names.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
     let available = if available.is_empty() { "none" } else { &available };
     for (name, _) in parameters.iter().filter(|(name, _)| !known.names.contains(name)) {
         let problem = format!("--set: the run has no parameter {name} (available: {available})");
@@ -92,7 +92,8 @@ mod tests {
     #[test]
     fn misspelled_parameter_is_rejected() {
         let parameters = json!([{"name": "users", "value": "10"}, {"name": "image", "value": "shop:1"}]);
-        let spec = json!({"parameters": parameters, "setup": [{"when": "params.users != '' && params['image'] != ''"}]});
+        let spec =
+            json!({"parameters": parameters, "setup": [{"when": "params.users != '' && params['image'] != ''"}]});
         let error = set_one(&spec, "user").unwrap_err();
         assert!(error.contains("the run has no parameter user (available: image, users)"), "{error}");
         assert_eq!(set_one(&spec, "users").unwrap(), json!([parameters[1], {"name": "users", "value": "500"}]));

@@ -41,7 +41,8 @@ fn group_sections(run: &RunRecords, outcome: Outcome) -> Vec<FailureGroup> {
     group(records.flat_map(|record| describe_failures(record).map(move |failure| (record, failure))))
 }
 
-/// Groups the failures that did not fail their section: attempts before a successful or stopped retry, and steps with `continueOnFailure`.
+/// Groups the failures that did not fail their section: attempts before a successful or stopped retry, pods that a Job has replaced, and
+/// steps with `continueOnFailure`.
 pub(super) fn group_tolerated_failures(run: &RunRecords) -> Vec<FailureGroup> {
     let mut found = Vec::new();
     for record in run.sections() {
@@ -75,6 +76,7 @@ fn tolerated_failures(record: &CycleRecord, phase: &str, step: &StepRecord) -> V
                 started_at: Some(attempt.started_at),
                 pod: attempt.pod.clone(),
                 exit_code: attempt.exit_code,
+                log: if last_failed_pod(step) == Some(attempt) { last_log_lines(step) } else { String::new() },
                 ..failure.clone()
             })
             .collect(),
@@ -164,14 +166,24 @@ fn add_step(group: &mut FailureGroup, step: &StepRecord) {
     group.pod.clone_from(&step.pod);
     group.node.clone_from(&step.node);
     group.exit_code = step.exit_code.or(group.exit_code);
-    if let Some(log) = &step.log {
-        let lines: Vec<&str> = log.text.lines().collect();
-        group.log = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
+    if let Some(failed) = last_failed_pod(step) {
+        (group.pod, group.exit_code) = (failed.pod.clone(), failed.exit_code);
     }
+    group.log = last_log_lines(step);
     if let Some(artifacts) = &step.artifacts {
         let path = |file: &ArtifactRecord| format!("{}/{}", artifacts.directory, file.path);
         group.artifacts = artifacts.files.iter().map(path).collect();
     }
+}
+
+/// Returns the pod to which the log of a `job` step belongs.
+fn last_failed_pod(step: &StepRecord) -> Option<&PreviousAttempt> {
+    step.previous_attempts.last().filter(|attempt| step.is_failed_pod(attempt))
+}
+
+fn last_log_lines(step: &StepRecord) -> String {
+    let lines: Vec<&str> = step.log.iter().flat_map(|log| log.text.lines()).collect();
+    lines[lines.len().saturating_sub(LOG_LINES)..].join("\n")
 }
 
 /// Replaces each word that contains a digit, so that `took 12s` and `took 13s` have the same pattern.

@@ -585,7 +585,11 @@ mod tests {
             let run = RunRef { kind: WakeupKind::Run, namespace: "n".into(), name: "r".into(), uid: "u".into() };
             let pod = PodSummary::from_run_pod(serde_json::from_value(pod).unwrap(), run).unwrap();
             assert!(pod.has_ended());
-            assert_eq!((pod.command.image.as_str(), pod.has_leftover_containers), ("load", has_leftovers), "{declared}");
+            assert_eq!(
+                (pod.command.image.as_str(), pod.has_leftover_containers),
+                ("load", has_leftovers),
+                "{declared}"
+            );
         }
     }
 

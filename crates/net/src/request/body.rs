@@ -67,7 +67,9 @@ pub(super) async fn read<B: Body<Data = Bytes>>(
     classify: impl Fn(B::Error) -> RequestFailure,
 ) -> Result<Decoded, RequestFailure> {
     let (mut stream, mut body) = (pin!(stream), ResponseBody::new(false));
-    while !body.is_truncated && let Some(frame) = stream.frame().await {
+    while !body.is_truncated
+        && let Some(frame) = stream.frame().await
+    {
         let Ok(chunk) = frame.map_err(&classify)?.into_data() else { continue };
         body.push(&chunk).await?;
     }

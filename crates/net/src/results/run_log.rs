@@ -181,9 +181,8 @@ fn step_entries<'a>(phase: &'a str, step: &'a StepRecord) -> Vec<Entry<'a>> {
     };
     let mut entries = Vec::new();
     // A step that is stopped before its retry has its last attempt twice.
-    for it in
-        step.previous_attempts.iter().filter(|it| Some(it.started_at) != step.started_at || it.attempt != step.attempts)
-    {
+    let earlier = step.previous_attempts.iter().filter(|it| !step.is_failed_pod(it));
+    for it in earlier.filter(|it| Some(it.started_at) != step.started_at || it.attempt != step.attempts) {
         entries.push((Some(it.started_at), Event::StepStarted(attempt(it.attempt))));
         entries.push((Some(it.finished_at), finished(it.attempt, StepState::Failed, &it.reason, &it.message, None)));
     }
