@@ -942,7 +942,7 @@ spec:
                                 nullable: true
                                 type: string
                               outputsFile:
-                                description: File in the container with the outputs of the step, a JSON object of up to 4,096 bytes. Defaults to `/dev/termination-log`.
+                                description: 'File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to `/dev/termination-log`.'
                                 maxLength: 512
                                 nullable: true
                                 type: string
@@ -1298,7 +1298,7 @@ spec:
                           nullable: true
                           type: string
                         outputsFile:
-                          description: File in the container with the outputs of the step, a JSON object of up to 4,096 bytes. Defaults to `/dev/termination-log`.
+                          description: 'File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to `/dev/termination-log`.'
                           maxLength: 512
                           nullable: true
                           type: string
@@ -3275,7 +3275,7 @@ spec:
                                       nullable: true
                                       type: string
                                     outputsFile:
-                                      description: File in the container with the outputs of the step, a JSON object of up to 4,096 bytes. Defaults to `/dev/termination-log`.
+                                      description: 'File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to `/dev/termination-log`.'
                                       maxLength: 512
                                       nullable: true
                                       type: string
@@ -3631,7 +3631,7 @@ spec:
                                 nullable: true
                                 type: string
                               outputsFile:
-                                description: File in the container with the outputs of the step, a JSON object of up to 4,096 bytes. Defaults to `/dev/termination-log`.
+                                description: 'File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to `/dev/termination-log`.'
                                 maxLength: 512
                                 nullable: true
                                 type: string
@@ -4886,7 +4886,7 @@ spec:
                                 nullable: true
                                 type: string
                               outputsFile:
-                                description: File in the container with the outputs of the step, a JSON object of up to 4,096 bytes. Defaults to `/dev/termination-log`.
+                                description: 'File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to `/dev/termination-log`.'
                                 maxLength: 512
                                 nullable: true
                                 type: string
@@ -5242,7 +5242,7 @@ spec:
                           nullable: true
                           type: string
                         outputsFile:
-                          description: File in the container with the outputs of the step, a JSON object of up to 4,096 bytes. Defaults to `/dev/termination-log`.
+                          description: 'File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to `/dev/termination-log`.'
                           maxLength: 512
                           nullable: true
                           type: string
