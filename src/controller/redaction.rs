@@ -548,4 +548,15 @@ mod tests {
         });
         assert_eq!(READS.load(Ordering::Relaxed), 2);
     }
+
+    #[test]
+    fn failed_pods_of_successful_job_are_redacted() {
+        let (at, text) = ("2026-01-01T00:00:00Z", "wrong password hunter22");
+        let failure =
+            json!({"attempt": 1, "reason": "NonZeroExit", "message": text, "startedAt": at, "finishedAt": at});
+        let failed_pods = serde_json::from_value(json!({"failures": [failure], "log": text})).unwrap();
+        let observation = StepObservation::Finished(StepResult { failed_pods, ..StepResult::succeeded() });
+        let clean = format!("{:?}", Redactor::new([ByteString(b"hunter22".into())]).redact_observation(observation));
+        assert_eq!(clean.matches("wrong password [redacted]").count(), 2, "{clean}");
+    }
 }

@@ -11,7 +11,7 @@ use tokio::net::TcpListener;
 
 use crate::{
     sidecar_webhook,
-    support::{Namespace, Operator, plugin, script, step, wait_for},
+    support::{Namespace, Operator, is_running, plugin, script, step, wait_for},
 };
 use soak_api::status::RunPhase;
 
@@ -97,16 +97,21 @@ async fn injected_sidecar_does_not_decide_step() {
     let load = json!({"name": "load", "background": true, "pod": script("echo an order is lost; exit 1")});
     namespace.create_run("load", spec(json!([load, {"name": "rest", "sleep": {"duration": "1h"}}]))).await;
     let check = json!({"name": "check", "pod": script("echo all found; echo orders=7 > /dev/termination-log")});
-    namespace.create_run("check", spec(json!([check, hold]))).await;
+    let server = script("trap 'exit 0' TERM; echo serving; sleep 3600 & wait");
+    let server = json!({"name": "server", "background": true, "pod": server});
+    namespace.create_run("check", spec(json!([check, server, hold]))).await;
     let workers = job("echo an order is lost; exit 3", json!({}));
     let workers = json!({"name": "workers", "background": true, "readyCondition": "true", "job": workers});
     namespace.create_run("job", spec(json!([workers, hold]))).await;
 
     // The sidecar stops while the cycle still runs.
-    wait_until_terminated(&namespace, "soak.dev/run=check", "a-proxy").await;
+    wait_until_terminated(&namespace, "soak.dev/step=check", "a-proxy").await;
     assert_eq!(step(&namespace.runs().get("check").await.unwrap(), "check").unwrap().exit_code, Some(0));
-    let log = plugin(&namespace, &["logs", "check"]);
-    assert_contains(&json!(String::from_utf8_lossy(&log.stdout)), "all found");
+    namespace.wait_until("check", "started its server", |run| is_running(run, "hold")).await;
+    let log = wait_for("a line in the server's log", || async {
+        Some(plugin(&namespace, &["logs", "check"]).stdout).filter(|log| !log.is_empty())
+    });
+    assert_contains(&json!(String::from_utf8_lossy(&log.await)), "serving");
     wait_until_terminated(&namespace, "soak.dev/run=job", "load").await;
     namespace.apply(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "continue"}})).await;
 
@@ -125,13 +130,13 @@ async fn failed_pods_of_job_are_recorded() {
     allow_jobs(&namespace).await;
     namespace.create_account("jobs-only", json!([job_rule()])).await;
     let _operator = Operator::start(&namespace);
-    // The first pod fails, and the second one completes the Job.
-    let policy = json!({
-        "completionMode": "Indexed", "completions": 2, "parallelism": 1, "backoffLimitPerIndex": 0,
-        "successPolicy": {"rules": [{"succeededIndexes": "1"}]},
-    });
-    let text = "[ \"$JOB_COMPLETION_INDEX\" = 1 ] || { echo an order is lost; exit 99; }";
-    let mut tolerant = spec(json!([{"name": "workers", "job": job(text, policy)}]));
+    // The first pod fails, and its replacement succeeds. Only the pods of an indexed Job can read the number of earlier failures.
+    let text = "[ \"$FAILURES\" = 1 ] || { echo an order is lost; exit 99; }";
+    let mut workers = job(text, json!({"completionMode": "Indexed", "completions": 1, "backoffLimitPerIndex": 1}));
+    let field = json!({"fieldPath": "metadata.annotations['batch.kubernetes.io/job-index-failure-count']"});
+    workers["spec"]["template"]["spec"]["containers"][0]["env"] =
+        json!([{"name": "FAILURES", "valueFrom": {"fieldRef": field}}]);
+    let mut tolerant = spec(json!([{"name": "workers", "job": workers}]));
     namespace.create_run("tolerant", tolerant.clone()).await;
     tolerant["serviceAccountName"] = json!("jobs-only");
     namespace.create_run("restricted", tolerant).await;
@@ -151,7 +156,7 @@ async fn failed_pods_of_job_are_recorded() {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(&namespace.name);
     let written = plugin(&namespace, &["report", "tolerant", "--output", directory.to_str().unwrap()]);
     assert!(written.status.success(), "{written:?}");
-    let report: Value = serde_json::from_slice(&fs::read(directory.join("report.json")).unwrap()).unwrap();
+    let report: Value = serde_json::from_slice(&fs::read(directory.join("summary.json")).unwrap()).unwrap();
     let tolerated = &report["toleratedFailures"][0];
     assert_eq!((&tolerated["exitCode"], &tolerated["log"]), (&json!(99), &json!("an order is lost")), "{tolerated}");
     namespace.delete().await;

@@ -223,7 +223,8 @@ mod tests {
     }
 
     fn refusal() -> Value {
-        json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "Forbidden", "message": "no", "code": 403})
+        let message = r#"pods is forbidden: User "soak" cannot list resource "pods""#;
+        json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "Forbidden", "message": message, "code": 403})
     }
 
     fn pod(name: &str, phase: &str, field: &str) -> Value {
