@@ -367,7 +367,7 @@ pub struct Report {
     /// Groups of failures that made their section inconclusive.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub inconclusive_failures: Vec<FailureGroup>,
-    /// Groups of failures that did not fail their cycle, because a retry succeeded or `continueOnFailure` is set.
+    /// Groups of failures that did not fail their cycle, because a retry succeeded, a Job replaced its pod, or `continueOnFailure` is set.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tolerated_failures: Vec<FailureGroup>,
     /// Steps that have failed or were retried.

@@ -37,7 +37,11 @@ pub(super) fn render(report: &Report) -> String {
     add_comparison(&mut out, report);
     add_failures(&mut out, "Failures", &report.failures);
     add_failures(&mut out, "Causes of inconclusive outcomes", &report.inconclusive_failures);
-    add_failures(&mut out, "Tolerated failures (successful retry or continueOnFailure)", &report.tolerated_failures);
+    add_failures(
+        &mut out,
+        "Tolerated failures (successful retry, replaced pod or continueOnFailure)",
+        &report.tolerated_failures,
+    );
     add_alerts(&mut out, report);
     add_metrics(&mut out, &report.metrics);
     add_environment(&mut out, report);
