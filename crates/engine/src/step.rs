@@ -145,7 +145,7 @@ fn wait_for_cluster(
     let since = *step.blocked_at.get_or_insert(context.now);
     step.reason = reason::CLUSTER_UNREACHABLE.into();
     step.message = text::cut(problem, text::MESSAGE);
-    let timeout = input.plan.timeout.as_chrono();
+    let timeout = input.plan.cluster_timeout().as_chrono();
     let timeout = if were_credentials_deleted { timeout.min(DELETED_CREDENTIALS_TIMEOUT) } else { timeout };
     if !context.has_reached(since + timeout) {
         return;

@@ -9,6 +9,7 @@ mod notifications;
 mod references;
 mod step;
 mod thresholds;
+mod timeouts;
 
 use std::collections::BTreeMap;
 
@@ -277,7 +278,7 @@ impl Plan {
             step::check_no_artifacts(setup.iter().chain(&phases).chain(&cleanup).flat_map(|phase| &phase.steps))?;
         }
         clusters.check_monitors(&monitors)?;
-        Ok(Self {
+        let plan = Self {
             digest: digest(spec),
             cycles: *cycles,
             duration: *duration,
@@ -303,7 +304,16 @@ impl Plan {
             cycle_timeout: cycle_timeout.unwrap_or(DEFAULT_CYCLE_TIMEOUT),
             setup_timeout: setup_timeout.unwrap_or(DEFAULT_SETUP_TIMEOUT),
             cleanup_timeout: cleanup_timeout.unwrap_or(DEFAULT_CLEANUP_TIMEOUT),
-        })
+        };
+        Ok(plan.with_default_timeouts())
+    }
+
+    fn with_default_timeouts(mut self) -> Self {
+        timeouts::extend_defaults(self.setup.as_mut_slice(), self.setup_timeout);
+        // The phases with `finally` have the timeout of the cleanup.
+        timeouts::extend_defaults(&mut self.phases, self.cycle_timeout.max(self.cleanup_timeout));
+        timeouts::extend_defaults(self.cleanup.as_mut_slice(), self.cleanup_timeout);
+        self
     }
 
     /// Returns the phases of a section in order.

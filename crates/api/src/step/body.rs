@@ -29,7 +29,8 @@ macro_rules! declare {
             /// Whether the phase continues if the step fails. The phase can then succeed.
             #[serde(default, skip_serializing_if = "is_false")]
             pub continue_on_failure: bool,
-            /// Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m.
+            /// Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the
+            /// time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
             pub timeout: Option<Duration>,

@@ -12,6 +12,7 @@ mod hold;
 mod identity;
 mod injection_timing;
 mod limits;
+mod long_steps;
 mod messages;
 mod mutex;
 mod notifications;

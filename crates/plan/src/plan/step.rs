@@ -12,6 +12,7 @@ use super::{
     for_each::{Item, StepItem},
     parse_retry,
     references::{KnownNames, check_unique},
+    timeouts::DEFAULT_TIMEOUT,
 };
 use soak_api::{
     Duration, ParallelStep, Step, StepBody,
@@ -19,7 +20,6 @@ use soak_api::{
     step::{Action, Conditions},
 };
 
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 const DEFAULT_PENDING_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// Timing of an injection.
@@ -73,6 +73,7 @@ pub struct StepPlan {
     pub action: Action,
     /// Maximum duration of an attempt.
     pub timeout: Duration,
+    pub(super) has_default_timeout: bool,
     /// Maximum time for which the pod can be pending.
     pub pending_timeout: Duration,
     pub retry: Option<RetryPlan>,
@@ -88,6 +89,11 @@ pub struct StepPlan {
 }
 
 impl StepPlan {
+    /// Returns how long the step waits for an unreachable cluster. A long duration is no reason to wait longer.
+    pub const fn cluster_timeout(&self) -> Duration {
+        if self.has_default_timeout { DEFAULT_TIMEOUT } else { self.timeout }
+    }
+
     /// Returns the conditions that the engine evaluates when the step starts.
     pub fn conditions(&self) -> impl Iterator<Item = &Condition> + Clone {
         self.when.iter().chain(self.assertions.iter().map(|assertion| &assertion.condition))
@@ -301,10 +307,8 @@ pub(super) fn parse_step(
         continue_on_failure: body.continue_on_failure,
         assertions,
         timing: None,
-        timeout: body.timeout.unwrap_or_else(|| match &action {
-            Action::Sleep(sleep) => sleep.duration.max(DEFAULT_TIMEOUT),
-            _ => DEFAULT_TIMEOUT,
-        }),
+        timeout: body.timeout.unwrap_or(DEFAULT_TIMEOUT),
+        has_default_timeout: body.timeout.is_none(),
         action,
         pending_timeout: body.pending_timeout.unwrap_or(DEFAULT_PENDING_TIMEOUT),
         retry: body.retry.as_deref().map(|retry| parse_retry(retry, &format!("{field}.retry"), names)).transpose()?,
