@@ -10,7 +10,7 @@ use kube::{
 };
 use serde_json::{Value, json};
 
-use crate::support::{Namespace, Operator, script, wait_for};
+use crate::support::{Namespace, Operator, phase, script, wait_for};
 use soak_api::{SoakRun, status::RunPhase};
 
 /// Returns a pod step with further fields in the spec of its template. `container` has fields of the container.
@@ -262,5 +262,41 @@ async fn pods_of_deleted_workload_do_not_outlast_deletion() {
         let status = namespace.wait_until_finished(name).await.status.unwrap();
         assert_eq!(status.phase, RunPhase::Succeeded, "{name}: {}", status.message);
     }
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn accepted_exit_codes_succeed_and_check_merges_outputs_of_group() {
+    let namespace = Namespace::create("accepted").await;
+    let _operator = Operator::start(&namespace);
+    let step = |name: &str, text: &str| {
+        let mut pod = script(text);
+        pod["acceptedExitCodes"] = json!([99, 105]);
+        json!({"name": name, "pod": pod})
+    };
+    let worker = |name: &str, errors: u32, code: u32| {
+        step(name, &format!("echo errors={errors} > /dev/termination-log; exit {code}"))
+    };
+    let mut background = step("background", "trap 'exit 105' TERM; touch /dev/shm/ready; while true; do sleep 1; done");
+    background["background"] = json!(true);
+    let probe =
+        json!({"exec": {"command": ["test", "-e", "/dev/shm/ready"]}, "periodSeconds": 1, "timeoutSeconds": 30});
+    background["pod"]["template"] = json!({"spec": {"containers": [{"name": "main", "readinessProbe": probe}]}});
+    let mut refused = worker("refused", 0, 98);
+    refused["continueOnFailure"] = json!(true);
+    let steps = json!([background, {"name": "workers", "parallel": [worker("a", 3, 0), worker("b", 4, 99), refused]}]);
+    let check =
+        json!({"name": "errors", "metric": "steps.workers/*.outputs.errors", "statistic": "Sum", "min": 7, "max": 7});
+    namespace
+        .create_run("codes", json!({"phases": [{"name": "load", "steps": steps}], "criteria": {"checks": [check]}}))
+        .await;
+    let run = namespace.wait_until_finished("codes").await;
+    assert_eq!(phase(&run), RunPhase::Succeeded, "{}", run.status.as_ref().unwrap().message);
+    let record = &namespace.records(&run, "cycle").await[0];
+    let ends = record["phases"][0]["steps"].as_array().unwrap().iter().map(|it| json!([it["state"], it["exitCode"]]));
+    assert_eq!(
+        json!(ends.collect::<Vec<_>>()),
+        json!([["Succeeded", 105], ["Succeeded", 0], ["Succeeded", 99], ["Failed", 98]])
+    );
     namespace.delete().await;
 }

@@ -597,7 +597,7 @@ fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResu
         // The operator can receive the result late, for example because the cluster was unreachable.
         let has_finished_in_time = running_at.zip(finished_at).is_some_and(|(from, to)| {
             // The deadline that stops a pod turns its result into a timeout, even if the container has already exited.
-            let has_exited = exit_code == Some(0) && precedes_stop(step, from, to);
+            let has_exited = exit_code.is_some_and(|code| input.plan.accepts(code)) && precedes_stop(step, from, to);
             (failure.is_none() || has_exited) && !exceeds_timeout(input.plan, to - from)
         });
         if !has_finished_in_time {
@@ -611,8 +611,8 @@ fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResu
         return finish_stopped(input, step, context);
     }
     let failure = match failure {
-        Some(failure) if stopping && is_caused_by_stop(&input.plan.action, &failure, step) => {
-            find_earlier_crash(step, running_at.zip(finished_at))
+        Some(failure) if stopping && is_caused_by_stop(input.plan, &failure, step) => {
+            find_earlier_crash(input.plan, step, running_at.zip(finished_at))
         }
         failure => failure,
     };
@@ -640,8 +640,12 @@ fn precedes_stop(step: &StepStatus, from: DateTime<Utc>, to: DateTime<Utc>) -> b
 }
 
 /// Returns the failure of a container that was killed long before the operator stopped its step. A stop causes the same exit code.
-fn find_earlier_crash(step: &StepStatus, times: Option<(DateTime<Utc>, DateTime<Utc>)>) -> Option<Failure> {
-    let (code, (from, to)) = step.exit_code.filter(|code| *code != 0).zip(times)?;
+fn find_earlier_crash(
+    plan: &StepPlan,
+    step: &StepStatus,
+    times: Option<(DateTime<Utc>, DateTime<Utc>)>,
+) -> Option<Failure> {
+    let (code, (from, to)) = step.exit_code.filter(|code| !plan.accepts(*code)).zip(times)?;
     precedes_stop(step, from, to + POD_START_TIME).then(|| Failure {
         reason: reason::NON_ZERO_EXIT.into(),
         message: format!("exited with code {code} before the operator stopped it"),
@@ -665,7 +669,8 @@ fn exceeds_timeout(plan: &StepPlan, duration: TimeDelta) -> bool {
 }
 
 /// Returns whether the failure of a stopped step is only the result of stopping it.
-fn is_caused_by_stop(action: &Action, failure: &Failure, step: &StepStatus) -> bool {
+fn is_caused_by_stop(plan: &StepPlan, failure: &Failure, step: &StepStatus) -> bool {
+    let action = &plan.action;
     match step.exit_code {
         // Without an exit code, the result of a pod that has run is lost.
         None if matches!(action, Action::Pod(_)) && step.running_at.is_some() => failure.reason == reason::TIMEOUT,
@@ -676,7 +681,7 @@ fn is_caused_by_stop(action: &Action, failure: &Failure, step: &StepStatus) -> b
         None => ![reason::INJECTION_FAILED, reason::TARGET_MODIFIED, reason::NOT_RECOVERED, reason::LEFT_BEHIND]
             .contains(&failure.reason.as_str()),
         // Pods are stopped by their deadline, so the pod reports a timeout.
-        Some(0) => failure.reason == reason::TIMEOUT,
+        Some(code) if plan.accepts(code) => failure.reason == reason::TIMEOUT,
         // Other reasons mean that the pod was evicted, deleted or out of memory.
         Some(code) => {
             STOPPED_EXIT_CODES.contains(&code) && [reason::TIMEOUT, reason::NON_ZERO_EXIT].contains(&&*failure.reason)

@@ -166,7 +166,8 @@ impl StepKind for PodStep {
             return StepObservation::Unknown;
         };
         handle.mark_existing();
-        let mut observation = pod_state::evaluate(&pod, ctx.stop_requested_at.is_some(), now);
+        let mut observation =
+            pod_state::evaluate(&pod, &self.accepted_exit_codes, ctx.stop_requested_at.is_some(), now);
         if let StepObservation::Finished(result) = &mut observation {
             result.had_outage |= ctx.cluster.pods.interrupted_at() > Some(ctx.started_at);
         }
@@ -186,7 +187,12 @@ impl StepKind for PodStep {
             Ok(None) => {
                 // The watch may have received the end of the pod during the request.
                 if let Some(pod) = ctx.cluster.pods.find(&ctx.run.namespace, &ctx.run.uid, &name) {
-                    return pod_state::evaluate(&pod, ctx.stop_requested_at.is_some(), clock::now());
+                    return pod_state::evaluate(
+                        &pod,
+                        &self.accepted_exit_codes,
+                        ctx.stop_requested_at.is_some(),
+                        clock::now(),
+                    );
                 }
                 if handle.is_some_and(StepHandle::existed) {
                     return StepObservation::Finished(StepResult::transient(

@@ -51,8 +51,19 @@ pub(super) fn build(mut pod: Value, parts: PodParts<'_>) -> Result<Value, String
     if let Some(artifacts) = pod.get_mut("artifacts") {
         pod_artifacts::coerce_strings(artifacts);
     }
-    let PodStep { cluster: _, image, command, args, env, resources, files, outputs_file, artifacts, template } =
-        serde_json::from_value(pod).map_err(|error| error.to_string())?;
+    let PodStep {
+        cluster: _,
+        image,
+        command,
+        args,
+        env,
+        resources,
+        files,
+        outputs_file,
+        accepted_exit_codes: _,
+        artifacts,
+        template,
+    } = serde_json::from_value(pod).map_err(|error| error.to_string())?;
 
     let mut main = Map::from_iter([("name".to_owned(), json!(MAIN_CONTAINER))]);
     let mut put = |field: &str, value: Value| main.insert(field.to_owned(), value);

@@ -24,12 +24,12 @@ const MAX_LINE_BYTES: usize = 200;
 /// Exit codes of processes that were ended by SIGKILL or SIGTERM.
 const KILL_EXIT_CODES: [i32; 2] = [137, 143];
 
-/// Returns the state of an attempt from its pod.
+/// Returns the state of an attempt from its pod. The `accepted` exit codes count like 0.
 ///
 /// The step finishes with its first container, while sidecars may still run. A step is stopped with a
 /// deadline in the past, so its result can be a timeout, which the engine ignores then.
-pub(super) fn evaluate(pod: &PodSummary, stopping: bool, now: DateTime<Utc>) -> StepObservation {
-    if let Some(terminated) = Terminated::from_main_container(pod) {
+pub(super) fn evaluate(pod: &PodSummary, accepted: &[i32], stopping: bool, now: DateTime<Utc>) -> StepObservation {
+    if let Some(terminated) = Terminated::from_main_container(pod, accepted) {
         let deadline = deadline(pod, &terminated);
         if let Deadline::Unknown { until } = deadline
             && now < until
@@ -39,7 +39,7 @@ pub(super) fn evaluate(pod: &PodSummary, stopping: bool, now: DateTime<Utc>) -> 
             return StepObservation::Running { since: terminated.started_at, message };
         }
         // If the container of a stopped step fails by itself, its exit code is more useful than a timeout.
-        let failed_by_itself = stopping && terminated.exit_code != 0 && !terminated.was_killed();
+        let failed_by_itself = stopping && !terminated.has_succeeded && !terminated.was_killed();
         // The operator deletes a pod that doesn't stop in time.
         let was_stopped = stopping && pod.deletion_timestamp.is_some() && pod.active_deadline_seconds == Some(1);
         let timed_out = !failed_by_itself && (was_stopped || !matches!(deadline, Deadline::NotReached));
@@ -80,6 +80,7 @@ fn is_ending(pod: &PodSummary) -> bool {
 
 struct Terminated<'a> {
     exit_code: i32,
+    has_succeeded: bool,
     reason: &'a str,
     message: &'a str,
     started_at: Option<DateTime<Utc>>,
@@ -87,10 +88,11 @@ struct Terminated<'a> {
 }
 
 impl<'a> Terminated<'a> {
-    fn from_main_container(pod: &'a PodSummary) -> Option<Self> {
+    fn from_main_container(pod: &'a PodSummary, accepted: &[i32]) -> Option<Self> {
         match &pod.main_container.as_ref()?.state {
             ContainerState::Terminated { exit_code, reason, message, started_at, finished_at } => Some(Self {
                 exit_code: *exit_code,
+                has_succeeded: *exit_code == 0 || accepted.contains(exit_code) && reason == "Error",
                 reason,
                 message,
                 started_at: *started_at,
@@ -151,7 +153,7 @@ fn main_container_failure(
         return Some(StepResult::failed(reason::OOM_KILLED, "the container exceeded its memory limit"));
     }
     // A background step that was stopped at its deadline must not lose its outputs silently.
-    if let Some(problem) = bad_outputs.filter(|_| timed_out && terminated.exit_code == 0) {
+    if let Some(problem) = bad_outputs.filter(|_| timed_out && terminated.has_succeeded) {
         return Some(StepResult::failed(reason::INVALID_OUTPUT, problem.clone()));
     }
     if timed_out {
@@ -164,7 +166,7 @@ fn main_container_failure(
     if pod.deletion_timestamp.is_some_and(|_| ended_by_deletion(pod, terminated)) {
         return Some(deletion_failure(pod));
     }
-    if terminated.exit_code == 0 {
+    if terminated.has_succeeded {
         return bad_outputs.map(|problem| StepResult::failed(reason::INVALID_OUTPUT, problem.clone()));
     }
     Some(match terminated.reason {
@@ -214,7 +216,7 @@ fn timeout_failure(pod: &PodSummary) -> StepResult {
 fn ended_by_deletion(pod: &PodSummary, terminated: &Terminated<'_>) -> bool {
     match (pod.deletion_requested_at(), terminated.finished_at) {
         (Some(requested), Some(finished)) => finished >= requested,
-        _ => terminated.exit_code != 0,
+        _ => !terminated.has_succeeded,
     }
 }
 
@@ -368,7 +370,7 @@ fn waiting_reason(reason: &str) -> &str {
 
 /// Returns the time at which the state can change without an event of the pod.
 pub(super) fn next_check_at(pod: &PodSummary) -> Option<DateTime<Utc>> {
-    if let Some(terminated) = Terminated::from_main_container(pod) {
+    if let Some(terminated) = Terminated::from_main_container(pod, &[]) {
         return match deadline(pod, &terminated) {
             Deadline::Unknown { until } => Some(until),
             _ => None,

@@ -51,7 +51,7 @@ fn with_phase(mut status: Value, phase: &str, reason: &str) -> Value {
 }
 
 fn evaluate(pod: &PodSummary, now: DateTime<Utc>) -> StepObservation {
-    super::evaluate(pod, false, now)
+    super::evaluate(pod, &[], false, now)
 }
 
 fn failure(observation: StepObservation) -> (String, bool) {
@@ -164,13 +164,13 @@ fn termination_at_deadline_is_evaluated_after_pod_phase_or_grace_period() {
     assert_eq!((result.exit_code, result.outputs.len()), (Some(0), 1), "the outputs are kept");
     assert_eq!(failure(StepObservation::Finished(result)).0, "Timeout");
 
-    let StepObservation::Finished(stopped) = super::evaluate(&pending, true, at(61)) else {
+    let StepObservation::Finished(stopped) = super::evaluate(&pending, &[], true, at(61)) else {
         unreachable!("the result is known")
     };
     assert_eq!((stopped.exit_code, stopped.outputs.len()), (Some(0), 1));
 
     let failed = pod(&terminated(5, "Error", "", 60), None);
-    let StepObservation::Finished(result) = super::evaluate(&failed, true, at(61)) else { unreachable!() };
+    let StepObservation::Finished(result) = super::evaluate(&failed, &[], true, at(61)) else { unreachable!() };
     assert_eq!(result.failure.unwrap().message, "exit code 5", "the deadline was only used to stop the step");
 
     let mut deleted = pending;
@@ -329,6 +329,6 @@ fn evicted_container_that_handles_sigterm_fails_transiently() {
 fn stopped_pod_that_had_exceeded_its_deadline_has_other_reason() {
     for (deadline, expected) in [(1, "Timeout"), (4, "DeadlineExceeded")] {
         let pod = PodSummary::from_pod(watched_pod(&terminated(143, "Error", "", 20), deadline), false).unwrap();
-        assert_eq!(failure(super::evaluate(&pod, true, at(21))).0, expected);
+        assert_eq!(failure(super::evaluate(&pod, &[], true, at(21))).0, expected);
     }
 }

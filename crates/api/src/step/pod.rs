@@ -48,6 +48,10 @@ pub struct PodStep {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub outputs_file: Option<String>,
+    /// Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(range(min = 1, max = 127)))]
+    pub accepted_exit_codes: Vec<i32>,
     /// Files of the container to store in the object store. Requires `results.objectStore`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub artifacts: Option<Artifacts>,
@@ -63,5 +67,14 @@ impl StepSpec for PodStep {
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()
+    }
+
+    fn check_constants(&self) -> Result<(), (&'static str, &'static str)> {
+        // The schema doesn't apply to templates. Higher codes mean that a signal has killed the container.
+        if self.accepted_exit_codes.iter().all(|code| (1..=127).contains(code)) {
+            Ok(())
+        } else {
+            Err(("acceptedExitCodes", "must contain only numbers from 1 to 127"))
+        }
     }
 }

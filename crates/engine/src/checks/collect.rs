@@ -137,19 +137,21 @@ fn read(
         MetricSource::Output { step, name } if is_missing(step, name, cycle) => return None,
         _ => {}
     }
-    let Some(found) = measurements.iter().find(|it| it.metric == metric.name) else { return Some(<_>::default()) };
+    let found = measurements.iter().filter(|it| metric.includes(&it.metric));
+    let values = found.clone().flat_map(|it| it.values.iter().copied());
+    let bounds = found.clone().flat_map(|it| &it.upper_bounds).map(|bound| (*bound, 1));
     let uses_ranks = statistic.quantile().is_some() || statistic == Statistic::Max;
-    let is_unbounded = found.values.iter().any(|(value, _)| value.abs() >= Measurement::UNBOUNDED);
-    let bounds = found.upper_bounds.iter().map(|bound| (*bound, 1));
-    (!found.is_invalid && (uses_ranks || !is_unbounded))
-        .then(|| (found.values.iter().copied().collect(), bounds.collect()))
+    let is_unbounded = values.clone().any(|(value, _)| value.abs() >= Measurement::UNBOUNDED);
+    let is_usable = found.clone().all(|it| !it.is_invalid) && (uses_ranks || !is_unbounded);
+    is_usable.then(|| (values.collect(), bounds.collect()))
 }
 
 /// Returns whether a step lacks an output, so that a check would see only the good samples.
-fn is_missing(step: &str, output: &str, cycle: &SectionStatus) -> bool {
+fn is_missing(selector: &str, output: &str, cycle: &SectionStatus) -> bool {
+    let steps = cycle.phases.iter().flat_map(|phase| &phase.steps);
+    let steps = steps.filter(|it| MetricSource::selects(selector, &it.name) && it.state.has_run());
     // Steps of different phases can have the same name, and only one of them needs to have the output.
-    let steps = cycle.phases.iter().flat_map(|phase| &phase.steps).filter(|it| it.name == step && it.state.has_run());
-    let is_returned = steps.clone().any(|it| it.outputs.contains_key(output));
+    let is_returned = |name: &str| steps.clone().any(|it| it.name == name && it.outputs.contains_key(output));
     let is_lost = |step: &StepStatus| match step.state {
         // The measurements have a bound for an unknown recovery, unless the phase ended first.
         _ if output == InjectStep::TIME_TO_RECOVER => {
@@ -158,10 +160,10 @@ fn is_missing(step: &str, output: &str, cycle: &SectionStatus) -> bool {
                 && step.outputs.contains_key("injectedAt")
         }
         // A background step also succeeds if it was killed before it wrote its outputs.
-        StepState::Succeeded => !is_returned || step.exit_code.is_some_and(|code| code != 0),
+        StepState::Succeeded => !is_returned(&step.name) || step.exit_code.is_some_and(|code| code != 0),
         // Nothing else counts a tolerated failure.
         StepState::Failed => cycle.outcome == Some(Outcome::Succeeded),
         _ => false,
     };
-    steps.filter(|it| !it.outputs.contains_key(output)).any(is_lost)
+    steps.clone().filter(|it| !it.outputs.contains_key(output)).any(is_lost)
 }

@@ -105,6 +105,21 @@ fn percentile_comes_from_merged_histograms() {
 }
 
 #[test]
+fn check_merges_outputs_of_all_items() {
+    let step = json!({"name": "call", "forEach": {"items": ["a", "b"]}, "http": {"url": "http://shop"}});
+    let criteria = check(json!({"metric": "steps.call/*.outputs.x", "statistic": "P90", "max": 1}));
+    for (second, phase, part) in [
+        (json!({"x": "0.1:95,5:5"}), RunPhase::Succeeded, "200 samples"),
+        (json!({"x": "5:100"}), RunPhase::Failed, "is 5 "),
+        (json!({}), RunPhase::Inconclusive, "the output was missing"),
+    ] {
+        let world = World::new(merge(spec_with_steps(json!([step])), json!({"cycles": 1, "criteria": criteria})));
+        let outputs = |step: &str| if step == "call/a" { json!({"x": "0.1:100"}) } else { second.clone() };
+        expect(&execute_with(world, |_, step| returning(outputs(step))), phase, part);
+    }
+}
+
+#[test]
 fn run_with_checks_fails_early_but_never_succeeds_early() {
     let early = json!({"earlyStop": "WhenSettled", "minSuccessRate": "0.1"});
     for (statistic, max, cycles) in [("Max", 3, 4), ("Mean", 3, 10), ("Max", 10, 10)] {

@@ -39,6 +39,15 @@ pub enum MetricSource {
 }
 
 impl MetricSource {
+    /// Returns whether the step of an output selects the step with a path. `GROUP/*` selects all members of a parallel group, or all items of
+    /// a step with `forEach`.
+    pub fn selects(selector: &str, path: &str) -> bool {
+        selector
+            .strip_suffix('*')
+            .filter(|group| group.ends_with('/'))
+            .map_or(selector == path, |group| path.starts_with(group))
+    }
+
     /// Returns the name of the monitor that takes the samples.
     pub fn monitor(&self) -> Option<&str> {
         match self {
@@ -56,6 +65,23 @@ pub struct MetricPlan {
     pub unit: Unit,
     /// Whether the operator takes the samples, so that their unit is certain.
     has_fixed_unit: bool,
+}
+
+impl MetricPlan {
+    /// Returns whether the measurement with a name belongs to the metric.
+    pub fn includes(&self, measurement: &str) -> bool {
+        match (&self.source, split_output(measurement)) {
+            (MetricSource::Output { step, name }, Some((path, output))) => {
+                output == name && MetricSource::selects(step, path)
+            }
+            _ => measurement == self.name,
+        }
+    }
+}
+
+/// Returns the step and the output in the name of a metric.
+fn split_output(metric: &str) -> Option<(&str, &str)> {
+    metric.strip_prefix("steps.")?.rsplit_once(".outputs.")
 }
 
 /// Parsed accepted regression.
@@ -157,7 +183,7 @@ impl Metrics<'_> {
             return Err(format!("must have at most {MAX_METRIC_BYTES} bytes"));
         }
         let parts: Vec<&str> = name.splitn(3, '.').collect();
-        let output = name.strip_prefix("steps.").and_then(|rest| rest.rsplit_once(".outputs."));
+        let output = split_output(name);
         let monitor = |name| find_named("monitor", name, self.monitors.iter(), |it| &it.name);
         let (source, fixed_unit) = match (&parts[..], output) {
             (["cycles"], _) => (MetricSource::Outcomes, Some(Unit::Number)),
@@ -167,7 +193,10 @@ impl Metrics<'_> {
                 (MetricSource::Phase(phase.into()), Some(Unit::Seconds))
             }
             (_, Some((step, output))) => {
-                find_named("step", step, self.phases.iter().flat_map(|phase| &phase.steps), |it| &it.path)?;
+                let steps = self.phases.iter().flat_map(|phase| &phase.steps);
+                if !steps.clone().any(|it| MetricSource::selects(step, &it.path)) {
+                    find_named("step", step, steps, |it| &it.path)?;
+                }
                 (MetricSource::Output { step: step.into(), name: output.into() }, None)
             }
             (&["monitors", name], _) => {

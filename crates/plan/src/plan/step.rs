@@ -89,6 +89,11 @@ pub struct StepPlan {
 }
 
 impl StepPlan {
+    /// Returns whether an exit code of the step's container means success.
+    pub fn accepts(&self, exit_code: i32) -> bool {
+        exit_code == 0 || matches!(&self.action, Action::Pod(pod) if pod.accepted_exit_codes.contains(&exit_code))
+    }
+
     /// Returns how long the step waits for an unreachable cluster. A long duration is no reason to wait longer.
     pub const fn cluster_timeout(&self) -> Duration {
         if self.has_default_timeout { DEFAULT_TIMEOUT } else { self.timeout }
