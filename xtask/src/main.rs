@@ -36,7 +36,7 @@ use clap::{Parser, Subcommand};
 struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// Version of Kubernetes from conda-forge, such as 1.34.3. Requires micromamba. By default, tests and benchmarks build Kubernetes from source.
+    /// Version of Kubernetes from conda-forge, such as 1.34.3. Requires micromamba. Without micromamba, and for `test --all` and benchmarks, the default is to build Kubernetes from source.
     #[arg(long, global = true, value_name = "VERSION")]
     kubernetes: Option<String>,
 }
@@ -159,8 +159,14 @@ fn main() -> ExitCode {
 fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
     if let Some(version) = kubernetes {
         tools::select_kubernetes(&version);
-    } else if matches!(command, Command::Demo(_) | Command::Example { .. } | Command::Tool { .. }) {
-        tools::prefer_prebuilt_kubernetes()?;
+    } else if matches!(
+        command,
+        Command::Demo(_)
+            | Command::Example { .. }
+            | Command::Tool { .. }
+            | Command::Test(suite::Options { all: false, .. })
+    ) {
+        tools::prefer_prebuilt_kubernetes();
     }
     match command {
         Command::Demo(options) => demo::run(options),

@@ -65,9 +65,9 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Also run the whole audit, the coverage, the examples ci-soak and hub-switchover, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the examples ci-soak and hub-switchover, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
-    all: bool,
+    pub all: bool,
 }
 
 /// Runs the tests.

@@ -64,6 +64,8 @@ const PACKAGES: &[(&str, &str)] = &[
 const DOWNLOAD_ATTEMPTS: u32 = 4;
 /// Latest version of Kubernetes on conda-forge.
 const PREBUILT_KUBERNETES: &str = "1.34.3";
+/// Version of Helm that is installed together with Kubernetes from conda-forge.
+const PREBUILT_HELM: &str = "4.2.0";
 
 /// Version of Kubernetes that this process installs from conda-forge. If it is unset, Kubernetes is built from source.
 static KUBERNETES: OnceLock<String> = OnceLock::new();
@@ -73,12 +75,11 @@ pub fn select_kubernetes(version: &str) {
     KUBERNETES.get_or_init(|| version.to_owned());
 }
 
-/// Selects Kubernetes from conda-forge if that saves a build, and if micromamba is installed.
-pub fn prefer_prebuilt_kubernetes() -> Result<()> {
-    if !binary_of(find("kube-apiserver")?)?.exists() && is_installed("micromamba") {
+/// Selects Kubernetes from conda-forge if micromamba is installed.
+pub fn prefer_prebuilt_kubernetes() {
+    if is_installed("micromamba") {
         select_kubernetes(PREBUILT_KUBERNETES);
     }
-    Ok(())
 }
 
 /// Returns the cache directory, which all checkouts share.
@@ -93,6 +94,10 @@ pub fn path(name: &str) -> Result<PathBuf> {
     let tool = find(name)?;
     if let Some(version) = KUBERNETES.get().filter(|_| tool.module == "kubernetes") {
         return install_from_conda("kubernetes", version, name);
+    }
+    // The etcd of conda-forge is too old for streaming lists, so it is always built.
+    if KUBERNETES.get().is_some() && name == "helm" {
+        return install_from_conda("kubernetes-helm", PREBUILT_HELM, name);
     }
     let binary = binary_of(tool)?;
     if !binary.exists() {
