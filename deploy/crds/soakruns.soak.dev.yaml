@@ -880,6 +880,15 @@ spec:
                             description: Pod to run. The exit code of its first container determines whether the step succeeds.
                             nullable: true
                             properties:
+                              acceptedExitCodes:
+                                description: Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
+                                items:
+                                  format: int32
+                                  maximum: 127.0
+                                  minimum: 1.0
+                                  type: integer
+                                maxItems: 16
+                                type: array
                               args:
                                 description: Arguments for the entrypoint.
                                 items:
@@ -1086,7 +1095,7 @@ spec:
                             - duration
                             type: object
                           timeout:
-                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m.
+                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
                             maxLength: 32
                             nullable: true
                             type: string
@@ -1236,6 +1245,15 @@ spec:
                       description: Pod to run. The exit code of its first container determines whether the step succeeds.
                       nullable: true
                       properties:
+                        acceptedExitCodes:
+                          description: Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
+                          items:
+                            format: int32
+                            maximum: 127.0
+                            minimum: 1.0
+                            type: integer
+                          maxItems: 16
+                          type: array
                         args:
                           description: Arguments for the entrypoint.
                           items:
@@ -1448,7 +1466,7 @@ spec:
                       - duration
                       type: object
                     timeout:
-                      description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m.
+                      description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
                       maxLength: 32
                       nullable: true
                       type: string
@@ -1603,7 +1621,7 @@ spec:
                         maxItems: 4
                         type: array
                       lastRuns:
-                        description: Number of earlier runs to compare with, from 1 to 20. The operator uses the latest successful runs of the same schedule.
+                        description: Number of earlier runs to compare with, from 1 to 20. The operator uses the latest runs of the same schedule that succeeded, or that were inconclusive although their changes were within the thresholds.
                         maximum: 20.0
                         minimum: 1.0
                         nullable: true
@@ -1653,7 +1671,7 @@ spec:
                           description: Largest allowed value, in the same format as `min`.
                           x-kubernetes-preserve-unknown-fields: true
                         metric:
-                          description: 'Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`. Samples of a monitor: `monitors.NAME`, and for `podUsage` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`.'
+                          description: 'Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`, or `steps.NAME/*.outputs.OUTPUT` for those of all steps of a parallel group or of `forEach` together. Samples of a monitor: `monitors.NAME`, and for `podUsage` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`.'
                           maxLength: 200
                           minLength: 1
                           type: string
@@ -1694,6 +1712,27 @@ spec:
                           - TransientFailureRate
                           - GrowthPerHour
                           - Change
+                          type: string
+                        unit:
+                          description: Unit of the samples of a metric.
+                          enum:
+                          - Nanoseconds
+                          - Microseconds
+                          - Milliseconds
+                          - Seconds
+                          - Minutes
+                          - Hours
+                          - Bytes
+                          - Kilobytes
+                          - Megabytes
+                          - Gigabytes
+                          - Kibibytes
+                          - Mebibytes
+                          - Gibibytes
+                          - Percent
+                          - Fraction
+                          - Number
+                          nullable: true
                           type: string
                       required:
                       - metric
@@ -3213,6 +3252,15 @@ spec:
                                   description: Pod to run. The exit code of its first container determines whether the step succeeds.
                                   nullable: true
                                   properties:
+                                    acceptedExitCodes:
+                                      description: Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
+                                      items:
+                                        format: int32
+                                        maximum: 127.0
+                                        minimum: 1.0
+                                        type: integer
+                                      maxItems: 16
+                                      type: array
                                     args:
                                       description: Arguments for the entrypoint.
                                       items:
@@ -3419,7 +3467,7 @@ spec:
                                   - duration
                                   type: object
                                 timeout:
-                                  description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m.
+                                  description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
                                   maxLength: 32
                                   nullable: true
                                   type: string
@@ -3569,6 +3617,15 @@ spec:
                             description: Pod to run. The exit code of its first container determines whether the step succeeds.
                             nullable: true
                             properties:
+                              acceptedExitCodes:
+                                description: Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
+                                items:
+                                  format: int32
+                                  maximum: 127.0
+                                  minimum: 1.0
+                                  type: integer
+                                maxItems: 16
+                                type: array
                               args:
                                 description: Arguments for the entrypoint.
                                 items:
@@ -3781,7 +3838,7 @@ spec:
                             - duration
                             type: object
                           timeout:
-                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m.
+                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
                             maxLength: 32
                             nullable: true
                             type: string
@@ -4824,6 +4881,15 @@ spec:
                             description: Pod to run. The exit code of its first container determines whether the step succeeds.
                             nullable: true
                             properties:
+                              acceptedExitCodes:
+                                description: Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
+                                items:
+                                  format: int32
+                                  maximum: 127.0
+                                  minimum: 1.0
+                                  type: integer
+                                maxItems: 16
+                                type: array
                               args:
                                 description: Arguments for the entrypoint.
                                 items:
@@ -5030,7 +5096,7 @@ spec:
                             - duration
                             type: object
                           timeout:
-                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m.
+                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
                             maxLength: 32
                             nullable: true
                             type: string
@@ -5180,6 +5246,15 @@ spec:
                       description: Pod to run. The exit code of its first container determines whether the step succeeds.
                       nullable: true
                       properties:
+                        acceptedExitCodes:
+                          description: Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
+                          items:
+                            format: int32
+                            maximum: 127.0
+                            minimum: 1.0
+                            type: integer
+                          maxItems: 16
+                          type: array
                         args:
                           description: Arguments for the entrypoint.
                           items:
@@ -5392,7 +5467,7 @@ spec:
                       - duration
                       type: object
                     timeout:
-                      description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m.
+                      description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
                       maxLength: 32
                       nullable: true
                       type: string
@@ -5807,6 +5882,9 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
+              joinsBaseline:
+                description: Whether the run is inconclusive, but later runs with `baseline.lastRuns` use it, because its changes are within their thresholds.
+                type: boolean
               message:
                 default: ''
                 description: Current activity, or why the run has ended.

@@ -23,6 +23,7 @@ spec:
     confidence: "0.9"
     earlyStop: WhenSettled
     checks:
+      - {name: lag, metric: steps.users.outputs.lag, unit: Milliseconds, statistic: Max, max: 2s}
       - {name: throughput, metric: steps.users.outputs.requests, per: phases.switch, statistic: Ratio, min: 100, minSamples: 20}
       - name: slower
         metric: phases.switch
