@@ -56,7 +56,7 @@ async fn slow_tail_and_late_leak_are_found() {
     namespace.create_run("after", spec).await;
     namespace.wait_until_finished("before").await;
     let status = namespace.wait_until_finished("after").await.status.unwrap();
-    assert!(status.phase == RunPhase::Failed && status.message.starts_with("Check leak failed"), "{}", status.message);
+    assert!(status.phase == RunPhase::Failed && status.message.starts_with("check leak failed"), "{}", status.message);
 
     let (code, table) = execute(&namespace, &["compare", "before", "after", "--exit-code"]);
     for metric in ["tailSeconds ", "risingSeconds "] {
@@ -131,8 +131,7 @@ async fn summary_checks_report_comparison_trend_and_series_have_same_measurement
     let (summarized, checked) = (by_name(&summary["metrics"], "name"), by_name(&summary["checks"], "metric"));
     let reported: Value = serde_json::from_str(&report(&namespace, "all", "summary.json")).unwrap();
     let reported = by_name(&reported["metrics"], "name");
-    let (compared, trends) =
-        (printed(&["compare", "all", "all", "-o", "json"]), printed(&["trend", "all", "-o", "json"]));
+    let (compared, trends) = (printed(&["compare", "all", "all", "--json"]), printed(&["trend", "all", "--json"]));
     let lines = fs::read_to_string(bucket.attempt_directory(&run, 1).join("series.jsonl")).unwrap();
     let lines: Vec<Value> = lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert!(summarized.keys().eq(reported.keys()) && summarized.keys().eq(compared.keys()), "{summarized:?}");
