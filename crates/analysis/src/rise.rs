@@ -102,7 +102,8 @@ impl Rise {
         let mut starts: Vec<usize> = [0].into_iter().chain(shorter.map(|it| start_of_last(it, count))).collect();
         starts.dedup();
         let mut windows = starts.iter().map(|start| series.judge(*start)).collect::<Option<Vec<_>>>()?;
-        let second = starts.get(1).map_or(0, |_| 1);
+        // No excuse holds if the noise could hide a doubling. The second window lacks a short warm-up, which would look like one.
+        let second = usize::from(starts.len() > 1);
         if series.may_double(starts[second])? {
             let excess = series.slope(starts[second], count)?;
             let window = &mut windows[second];
@@ -180,7 +181,7 @@ struct Points {
 }
 
 impl Points {
-    /// Judges the points from `start` on.
+    /// Judges the points from `start` on. The first excuse that applies decides.
     fn judge(&self, start: usize) -> Option<Window> {
         use Verdict::{Failed, Inconclusive, Passed};
         let slope = self.slope(start, self.times.len())?;
