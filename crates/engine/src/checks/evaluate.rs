@@ -320,7 +320,9 @@ impl Evaluation<'_> {
         let (CheckPlan { metric, min_samples, .. }, baseline) = (self.check, &self.state.baseline);
         match self.check.statistic {
             _ if count == 0 && matches!(metric.source, MetricSource::Output { .. }) && self.check.per.is_none() => {
-                "the step never returned this output as a number or a histogram".into()
+                let is_merged = metric.name.contains("/*");
+                let subject = if is_merged { "the steps never all" } else { "the step never" };
+                format!("{subject} returned this output as a number or a histogram")
             }
             _ if count < *min_samples => format!("it has {count} of {min_samples} required samples"),
             Statistic::Ratio => "the divisor is zero".into(),

@@ -111,7 +111,7 @@ fn check_merges_outputs_of_all_items() {
     for (second, phase, part) in [
         (json!({"x": "0.1:95,5:5"}), RunPhase::Succeeded, "200 samples"),
         (json!({"x": "5:100"}), RunPhase::Failed, "is 5 "),
-        (json!({}), RunPhase::Inconclusive, "the output was missing"),
+        (json!({}), RunPhase::Inconclusive, "the steps never all returned this output"),
     ] {
         let world = World::new(merge(spec_with_steps(json!([step])), json!({"cycles": 1, "criteria": criteria})));
         let outputs = |step: &str| if step == "call/a" { json!({"x": "0.1:100"}) } else { second.clone() };

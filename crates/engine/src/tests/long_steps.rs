@@ -15,13 +15,15 @@ fn background_load_and_long_fault_outlast_default_timeout() {
     let outage = json!({"name": "outage", "inject": {"template": fault(json!({"duration": "45m"}))}});
     let entry = json!({"name": "degraded", "phase": "work", "template": fault(json!({"duration": "45m"}))});
     let mut world = World::new(merge(spec_with_steps(json!([load, outage])), json!({"injections": [entry]})));
-    for _ in 0..44 {
-        world.settle();
-        for (key, _) in live_attempts(&world.status()) {
-            let running = StepObservation::Running { since: Some(world.now), message: String::new() };
-            world.step_observations.entry(key).or_insert(running);
+    let start = world.now;
+    for _ in 0..45 {
+        while world.reconcile() {
+            for (key, _) in live_attempts(&world.status()) {
+                let running = StepObservation::Running { since: Some(start), message: String::new() };
+                world.step_observations.insert(key, running);
+            }
         }
-        world.advance_seconds(60);
+        world.now += TimeDelta::minutes(1);
     }
     let status = world.status();
     let steps = &status.current_section.as_ref().unwrap().phases[0].steps;
