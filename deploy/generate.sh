@@ -17,7 +17,8 @@ for part in serviceaccount rbac deployment service networkpolicy-ingress gitops;
     "$helm" template soak-operator ../charts/soak-operator --namespace soak-system --set crds.install=false \
       --show-only "templates/$part.yaml"
   } >"$directory/$part.yaml"
-  [ "$directory" = . ] || diff -u "$part.yaml" "$directory/$part.yaml" || status=1
+  # Versions of Helm differ in their blank lines.
+  [ "$directory" = . ] || diff -u -B "$part.yaml" "$directory/$part.yaml" || status=1
 done
 [ $status = 0 ] || echo "generate.sh: the manifests in deploy/ are outdated; run deploy/generate.sh" >&2
 exit $status
