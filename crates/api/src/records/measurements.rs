@@ -10,8 +10,15 @@ use crate::{
     text::cut,
 };
 
-/// Maximum length of the name of a step or a phase in a metric, in bytes. Only forged records have longer ones.
+// Only forged records exceed these limits.
+/// Maximum length of the name of a step or a phase in a metric, in bytes.
 const MAX_NAME_BYTES: usize = 128;
+/// Maximum number of outputs of a step.
+const MAX_STEP_OUTPUTS: usize = 64;
+/// Maximum number of outputs of a cycle.
+const MAX_OUTPUTS: usize = 5_000;
+/// Maximum total length of the strings among them, in bytes.
+const MAX_TEXT_BYTES: usize = 256 << 10;
 
 /// Values of one metric in one cycle.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -73,6 +80,8 @@ impl CycleRecord {
 struct Measurements {
     list: Vec<Measurement>,
     indexes: HashMap<String, usize>,
+    outputs: usize,
+    text_bytes: usize,
 }
 
 impl Measurements {
@@ -95,7 +104,12 @@ impl Measurements {
 
     fn add_outputs(&mut self, step: &StepRecord) {
         let metric = |output: &str| format!("steps.{}.outputs.{output}", cut(&step.name, MAX_NAME_BYTES));
-        for (name, output) in &step.outputs {
+        for (name, output) in step.outputs.iter().take(MAX_STEP_OUTPUTS) {
+            self.outputs += 1;
+            self.text_bytes += if let OutputValue::Text(text) = output { text.len() } else { 0 };
+            if self.outputs > MAX_OUTPUTS || self.text_bytes > MAX_TEXT_BYTES {
+                return;
+            }
             let measurement = self.entry(metric(name));
             match read_output(output) {
                 Some(values) => measurement.values.extend(values),
