@@ -607,14 +607,13 @@ fn modified_and_foreign_records_are_skipped() {
 #[test]
 fn forged_outputs_do_not_become_metrics_without_limit() {
     let mut records = run("tonight", SampleOptions::default());
-    let steps = records.cycles[0].phases.iter_mut().flat_map(|phase| &mut phase.steps);
-    for step in steps.filter(|step| step.state.has_run()) {
-        step.outputs = (0..10_000).map(|number| (number.to_string(), OutputValue::Integer(1))).collect();
+    let steps = records.cycles.iter_mut().flat_map(|cycle| &mut cycle.phases).flat_map(|phase| &mut phase.steps);
+    for (index, step) in steps.enumerate() {
+        step.outputs = (0..100).map(|number| (format!("{index}-{number}"), OutputValue::Integer(1))).collect();
     }
     assert_eq!(series(&records.cycles).len(), 5_000);
 }
 
-/// The status counts values by the same rules (`count.rs` of the engine), so names and counts must match.
 #[test]
 fn series_have_durations_of_successes_and_all_outputs() {
     let records = run("tonight", FAILING);
