@@ -55,6 +55,7 @@ spec:
             - --injection-max-targets=16
             - --injection-max-percent=100
             - --injection-max-active=16
+            - --load-max-workers=64
           env:
             # glibc keeps free memory in each arena. Without this limit, the threads for long operations would use many
             # arenas.
@@ -104,5 +105,3 @@ spec:
             requests:
               cpu: 50m
               memory: 64Mi
-
-

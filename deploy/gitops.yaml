@@ -31,8 +31,6 @@ spec:
       message: >-
         spec.ttlAfterFinished: must be unset if Argo CD or Flux applies the object, because it would be created and
         executed again after each deletion; to repeat a run, use rerunToken or a SoakSchedule
-
-
 ---
 # Source: soak-operator/templates/gitops.yaml
 apiVersion: admissionregistration.k8s.io/v1

@@ -24,5 +24,3 @@ spec:
               kubernetes.io/metadata.name: monitoring
       ports:
         - port: metrics
-
-

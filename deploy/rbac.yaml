@@ -22,8 +22,6 @@ rules:
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [get]
-
-
 ---
 # Source: soak-operator/templates/rbac.yaml
 # Permissions in watchNamespace, or in all namespaces if that is empty.
@@ -62,8 +60,6 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-
-
 ---
 # Source: soak-operator/templates/rbac.yaml
 # Permissions in the namespaces in which runs can execute steps. `impersonate` gives the operator the permissions of
@@ -91,8 +87,6 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create, get, update, delete]
-
-
 ---
 # Source: soak-operator/templates/rbac.yaml
 # Permissions for users. Only the operator can write a status, so that users can't forge a verdict.
@@ -113,8 +107,6 @@ rules:
   - apiGroups: [soak.dev]
     resources: [soakruns/status, failureinjections/status, soakschedules/status, soaktemplates/status]
     verbs: [get]
-
-
 ---
 # Source: soak-operator/templates/rbac.yaml
 # Users who can create a run or a schedule can act as any service account of the namespace. The same applies to users
@@ -136,8 +128,6 @@ rules:
   - apiGroups: [soak.dev]
     resources: [soakruns/status, failureinjections/status, soakschedules/status, soaktemplates/status]
     verbs: [get]
-
-
 ---
 # Source: soak-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -162,8 +152,6 @@ rules:
       - soaktemplates
       - soaktemplates/status
     verbs: [get, list, watch]
-
-
 ---
 # Source: soak-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -181,8 +169,6 @@ roleRef:
   name: soak-operator
 subjects:
   - {kind: ServiceAccount, name: soak-operator, namespace: "soak-system"}
-
-
 ---
 # Source: soak-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -200,8 +186,6 @@ roleRef:
   name: soak-operator-watch
 subjects:
   - {kind: ServiceAccount, name: soak-operator, namespace: "soak-system"}
-
-
 ---
 # Source: soak-operator/templates/rbac.yaml
 # Permissions in the namespace of the operator.
@@ -229,8 +213,6 @@ rules:
     resources: [configmaps]
     resourceNames: [soak-kill-switch]
     verbs: [get, list, watch]
-
-
 ---
 # Source: soak-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -249,5 +231,3 @@ roleRef:
   name: soak-operator
 subjects:
   - {kind: ServiceAccount, name: soak-operator, namespace: "soak-system"}
-
-

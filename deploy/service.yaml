@@ -19,5 +19,3 @@ spec:
     - name: metrics
       port: 8080
       targetPort: metrics
-
-

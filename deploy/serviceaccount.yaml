@@ -11,5 +11,3 @@ metadata:
     app.kubernetes.io/instance: soak-operator
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/part-of: soak-operator
-
-

@@ -93,6 +93,9 @@ pub struct Options {
     /// threads. Defaults to two threads for each processor.
     #[arg(long, env = "SOAK_WORKER_THREADS", value_parser = clap::value_parser!(u16).range(1..=64))]
     worker_threads: Option<u16>,
+    /// Maximum number of worker pods of one load.
+    #[arg(long, env = "SOAK_LOAD_MAX_WORKERS", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=256))]
+    load_max_workers: u32,
     #[command(flatten)]
     networks: NetworkOptions,
     #[command(flatten)]
@@ -219,7 +222,7 @@ impl InjectionLimitOptions {
 /// Helper pods of failure injections and steps. They run the image of the operator.
 #[derive(Clone, Debug, clap::Args)]
 struct HelperOptions {
-    /// Image of the pods for `stress` faults, node faults and artifacts. Defaults to the image of the operator's own pod.
+    /// Image of the pods for loads, `stress` faults, node faults and artifacts. Defaults to the image of the operator's own pod.
     #[arg(long, env = "SOAK_HELPER_IMAGE", default_value = "")]
     helper_image: String,
     /// Namespace of the node helpers. Its Pod Security level must allow privileged pods. If empty, node faults are
@@ -442,6 +445,7 @@ async fn run(mut options: Options) -> Result<(), StartError> {
         let settings = OperatorSettings {
             instance,
             concurrency: options.max_concurrent_reconciles,
+            max_workers: options.load_max_workers,
             own_namespace: own_namespace.clone(),
             namespace: watched,
             networks: networks.clone(),

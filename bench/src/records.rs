@@ -73,6 +73,7 @@ fn cycle(run: &RunRef, number: u32, noise: &mut Noise) -> CycleRecord {
         }
     };
     CycleRecord {
+        loads: Vec::new(),
         schema: CycleSchema::V1,
         run: run.clone(),
         section: SectionKind::Cycle,

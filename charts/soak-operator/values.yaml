@@ -106,6 +106,10 @@ injections:
   # Maximum number of active injections in all namespaces. One namespace gets at most half of them.
   maxActive: 16
 
+loads:
+  # Maximum number of worker pods of one load. The workers run in the namespace of their run, and count against its quota.
+  maxWorkers: 64
+
 # Faults that need a privileged pod on the node of their target: `process`, `dns`, and `network` with the mode Node. The
 # service account of such an injection needs the permission to execute commands in the target pod.
 nodeHelper:

@@ -19,6 +19,7 @@ use super::{
     reconcile::ReconcileFailures,
     redaction::Redactor,
     streams::LogStreams,
+    workers::Workers,
 };
 use soak_actions::{monitors::Monitors, steps::StepHandle};
 use soak_api::{
@@ -112,6 +113,8 @@ pub struct RunCache {
     pub streams: LogStreams,
     /// Artifacts that the operator uploads.
     pub artifacts: Artifacts,
+    /// Workers of loads that the operator follows.
+    pub workers: Workers,
     /// Lock of the task that reads the Secrets for the redactor.
     pub reading_secrets: tokio::sync::Mutex<()>,
     pub(super) failures: ReconcileFailures,
@@ -170,6 +173,7 @@ impl RunCache {
 
     /// Stores the run that a write returned. For a new run attempt, removes the observations of the previous one.
     pub fn record_write(&self, run: Arc<SoakRun>) {
+        self.workers.retain(run.status.as_ref());
         let mut inner = self.inner.lock();
         let attempt = run.status.as_ref().map_or(0, |status| status.attempt);
         if attempt != inner.attempt {

@@ -39,6 +39,7 @@ mod test_operator;
 mod uploads;
 mod wakeups;
 mod watch;
+mod workers;
 mod write;
 
 use std::{
@@ -92,6 +93,8 @@ pub struct OperatorSettings {
     pub networks: soak_net::request::Networks,
     /// Object stores that specs can use.
     pub stores: soak_net::results::StoreSettings,
+    /// Maximum number of workers of a load.
+    pub max_workers: u32,
     /// Settings for failure injections.
     pub faults: soak_actions::faults::FaultSettings,
 }
@@ -166,6 +169,7 @@ impl Operator {
             step_settings: soak_actions::steps::StepSettings {
                 networks: settings.networks.clone(),
                 helper_image: settings.faults.helper_image.clone(),
+                max_workers: Some(settings.max_workers),
             },
         };
         Ok(Self { ctx: Arc::new(ctx), injection_wakeups, settings })

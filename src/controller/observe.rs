@@ -82,6 +82,7 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
         pending_deletions: cached.deletion_problems,
         settled_notifications: cached.settled_notifications,
         monitors,
+        workers: cache.workers.observe(status.attempt),
         clusters: plan.as_ref().map(|plan| observe_clusters(ctx, plan, run, &clusters)).unwrap_or_default(),
         mutex: cached.mutex,
         pods: clusters

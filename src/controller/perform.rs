@@ -83,6 +83,9 @@ pub async fn perform(
     let mut awaited = Vec::new();
     let scope = Arc::new(OnceLock::new());
     for effect in effects {
+        if let (Effect::RunWorker(number), Ok(plan)) = (&effect, plan) {
+            cache.workers.run(ctx, plan, run, *number);
+        }
         let Some(task) = task_for(&effect, run, cache) else { continue };
         if !cache.try_start(&task) {
             continue;
@@ -139,7 +142,11 @@ pub async fn perform(
 /// Returns the task for an effect, or `None` if the effect needs no task.
 fn task_for(effect: &Effect, run: &SoakRun, cache: &RunCache) -> Option<Task> {
     Some(match effect {
-        Effect::AddFinalizer | Effect::RemoveFinalizer | Effect::EmitEvent(_) => return None,
+        Effect::AddFinalizer | Effect::RemoveFinalizer | Effect::EmitEvent(_) | Effect::RunWorker(_) => return None,
+        Effect::StopWorker(number) => {
+            cache.workers.stop(run, *number);
+            return None;
+        }
         Effect::CheckCluster(name) => {
             cache.connections.request_check(name);
             return None;

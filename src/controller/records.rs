@@ -17,12 +17,12 @@ use super::{
     provenance, redaction, template,
 };
 use soak_actions::steps;
-use soak_analysis::Sketch;
+use soak_analysis::{Sketch, load::Histogram};
 use soak_api::{
     names::{event, reason},
     records::{
-        CycleRecord, Environment, MetricSummary, RunRef, SectionSummary, SnapshotTrigger, SuccessRate, SummaryRecord,
-        Verdict,
+        CycleRecord, Environment, LoadRecord, MetricSummary, RunRef, SectionSummary, SnapshotTrigger, SuccessRate,
+        SummaryRecord, Verdict,
     },
     status::{self, Failure, PendingRecord, SoakRunStatus},
     text,
@@ -303,6 +303,10 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
         failure,
     };
     let share = |(rate, lower, upper)| SuccessRate { rate, lower, upper, confidence: figures.confidence };
+    let loads: Vec<LoadRecord> = status.loads.iter().map(LoadRecord::for_summary).collect();
+    let latencies =
+        loads.iter().flat_map(LoadRecord::metrics).filter_map(|(name, it)| latency_summary(&name, &it.latency));
+    let metrics = figures.metrics.iter().filter_map(|(name, sketch)| metric_summary(name, sketch));
     let record = SummaryRecord {
         run: run_ref(task_ctx, &status),
         verdict: Verdict { phase, reason, message },
@@ -313,7 +317,7 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
         success_rate: figures.success_rate.zip(figures.interval).map(|(rate, (low, high))| share((rate, low, high))),
         success_rate_without_transient: figures.without_transient.map(share),
         role_swaps: status.role_swaps,
-        metrics: figures.metrics.iter().filter_map(|(name, sketch)| metric_summary(name, sketch)).collect(),
+        metrics: metrics.chain(latencies).collect(),
         recent_cycles: status.recent_cycles.clone(),
         setup: task_ctx.plan.setup.as_ref().and_then(|_| setup_summary(&status)),
         cleanup: task_ctx
@@ -326,6 +330,7 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
         snapshots: start.snapshot.into_iter().chain(end).collect(),
         alerts: monitors::latest_alerts(&status),
         monitors: monitors::run_samples(&task_ctx.plan, &status, &monitor_observations(task_ctx)),
+        loads,
         checks: status.check_results().to_vec(),
         environment: comparable_environment(task_ctx).await,
         ..SummaryRecord::default()
@@ -465,6 +470,13 @@ fn metric_summary(name: &str, sketch: &Sketch) -> Option<MetricSummary> {
         p99: sketch.quantile(0.99)?,
         relative_error: sketch.relative_error(),
     })
+}
+
+fn latency_summary(requests: &str, latency: &Histogram) -> Option<MetricSummary> {
+    let [min, p50, p90, p95, p99, max] =
+        [0.0, 0.5, 0.9, 0.95, 0.99, 1.0].map(|q| latency.quantile(q).unwrap_or_default());
+    let (name, count, mean) = (format!("{requests}.latency"), latency.count(), latency.mean()?);
+    Some(MetricSummary { name, count, mean, min, max, p50, p90, p95, p99, relative_error: Histogram::ERROR })
 }
 
 fn run_ref(task_ctx: &TaskContext, status: &SoakRunStatus) -> RunRef {

@@ -31,6 +31,7 @@ pub fn record_transition(
         initialize_counters(metrics, plan, &namespace, &name);
     }
     metrics.set_current_cycle(&namespace, &name, cycle);
+    metrics.set_loads(&namespace, &name, &after.loads);
     if after.attempt == before.attempt && after.cycles.completed > before.cycles.completed {
         for finished in after.recent_cycles.iter().filter(|finished| finished.number > before.cycles.completed) {
             metrics.record_cycle(&namespace, &name, finished.outcome.as_str());
@@ -83,6 +84,7 @@ fn common_failures(kind: &str) -> &'static [&'static str] {
         "pod" | "job" => &[reason::NON_ZERO_EXIT, reason::OOM_KILLED, reason::TIMEOUT],
         "wait" | "resource" => &[reason::CONDITION_FAILED, reason::TIMEOUT],
         "http" => &[reason::TIMEOUT, reason::UNEXPECTED_RESPONSE],
+        "load" => &[reason::LOAD_FAILED, reason::TIMEOUT],
         _ => &[reason::TIMEOUT],
     }
 }

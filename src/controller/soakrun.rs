@@ -152,6 +152,7 @@ async fn reconcile_run(
         };
         reconcile::report_unreadable_status(ctx, cached, cause);
     }
+    cache.workers.retain(run.status.as_ref());
     let section = run.status.as_ref().and_then(|status| status.current_section.as_ref());
     let span = info_span!(
         "reconcile",

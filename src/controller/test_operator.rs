@@ -55,6 +55,7 @@ pub async fn start_with_networks<F: Future<Output = Parts> + Send>(
         }
     });
     let settings = OperatorSettings {
+        max_workers: 64,
         instance: "test".into(),
         concurrency: 1,
         namespace: None,

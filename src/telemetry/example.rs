@@ -6,6 +6,7 @@ use std::{
 };
 
 use super::{ErrorClass, Metrics, ScheduleState, StatusWrite};
+use soak_api::status::LoadStatus;
 
 impl Metrics {
     /// Returns metrics with at least one series in each family. Families without series are not exported.
@@ -17,6 +18,7 @@ impl Metrics {
         metrics.set_current_cycle(namespace, run, 2);
         metrics.observe_phase(namespace, run, "activation", Duration::from_secs(61));
         metrics.set_outputs(namespace, run, [("p99Millis", 12.5), ("broken", f64::NAN)]);
+        metrics.set_loads(namespace, run, &[LoadStatus { name: "shop".into(), ..LoadStatus::default() }]);
         metrics.set_alerts_firing(namespace, run, "Critical", 1);
         metrics.record_alert(namespace, run, "Critical");
         let time = Some(1_700_000_000.0);

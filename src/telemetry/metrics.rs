@@ -278,6 +278,11 @@ impl Metrics {
         self.update(namespace, run, &Update::Phase(phase, took.as_secs_f64()));
     }
 
+    /// Replaces the series of the loads of a run.
+    pub fn set_loads(&self, namespace: &str, run: &str, loads: &[soak_api::status::LoadStatus]) {
+        self.update(namespace, run, &Update::Loads(loads));
+    }
+
     /// Replaces the outputs of a run with those of the last cycle. Values that are not finite are ignored.
     pub fn set_outputs<'a>(&self, namespace: &str, run: &str, outputs: impl IntoIterator<Item = (&'a str, f64)>) {
         self.run_series.clear_outputs(namespace, run);

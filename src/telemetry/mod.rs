@@ -2,6 +2,7 @@
 
 mod example;
 pub mod health;
+mod load_series;
 pub mod logging;
 pub mod metrics;
 mod run_series;

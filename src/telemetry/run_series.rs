@@ -15,7 +15,11 @@ use prometheus::{
     proto::{self, MetricFamily, MetricType},
 };
 
-use super::metrics::Limits;
+use super::{
+    load_series::{self, LoadSeries},
+    metrics::Limits,
+};
+use soak_api::status::LoadStatus;
 use soak_net::fair::{FairPermit, FairSemaphore};
 
 /// Upper bounds in seconds. Phases can be short requests or restores that take hours.
@@ -39,6 +43,7 @@ pub(super) enum Update<'a> {
     Output(&'a str, f64),
     AlertsFiring(&'static str, f64),
     AlertFired(&'static str),
+    Loads(&'a [LoadStatus]),
 }
 
 #[derive(Default)]
@@ -57,6 +62,7 @@ struct Series {
     outputs: BTreeMap<String, f64>,
     firing: BTreeMap<&'static str, f64>,
     fired: BTreeMap<&'static str, f64>,
+    loads: Vec<(LoadSeries, FairPermit)>,
 }
 
 /// Series by the namespace and the name of their run.
@@ -69,7 +75,7 @@ pub(super) struct RunSeries {
     limits: Limits,
     run_permits: FairSemaphore,
     histogram_permits: FairSemaphore,
-    families: Arc<[Family; 7]>,
+    families: Arc<[Family]>,
 }
 
 struct Family {
@@ -96,7 +102,7 @@ impl RunSeries {
             limits,
             run_permits: FairSemaphore::new(limits.runs),
             histogram_permits: FairSemaphore::new(limits.histograms),
-            families: Arc::new([
+            families: [
                 family(
                     "soak_cycles_total",
                     "Total number of finished cycles by outcome.",
@@ -139,7 +145,10 @@ impl RunSeries {
                     MetricType::COUNTER,
                     Some("severity"),
                 ),
-            ]),
+            ]
+            .into_iter()
+            .chain(load_series::FAMILIES.map(|(name, help, kind)| family(name, help, kind, Some("load"))))
+            .collect(),
         }
     }
 
@@ -196,6 +205,13 @@ impl RunSeries {
                 series.firing.insert(severity, count);
             }
             Update::AlertFired(severity) => *series.fired.entry(severity).or_default() += 1.0,
+            Update::Loads(loads) => {
+                series.loads.clear();
+                for load in loads {
+                    let permit = self.histogram_permits.try_acquire(namespace).ok_or(LimitExceeded)?;
+                    series.loads.push((load.into(), permit));
+                }
+            }
             Update::Output(output, value) => {
                 if series.outputs.len() >= self.limits.outputs_per_run && !series.outputs.contains_key(output) {
                     return Err(LimitExceeded);
@@ -225,19 +241,27 @@ impl PhaseHistogram {
 
     fn model(&self) -> proto::Histogram {
         let mut cumulative = 0;
-        let buckets = PHASE_BUCKETS.iter().zip(self.buckets).map(|(bound, count)| {
+        let buckets = PHASE_BUCKETS.into_iter().zip(self.buckets).map(|(bound, count)| {
             cumulative += count;
-            let mut bucket = proto::Bucket::default();
-            bucket.set_upper_bound(*bound);
-            bucket.set_cumulative_count(cumulative);
-            bucket
+            (bound, cumulative)
         });
-        let mut histogram = proto::Histogram::default();
-        histogram.set_bucket(buckets.collect());
-        histogram.set_sample_sum(self.sum);
-        histogram.set_sample_count(self.count);
-        histogram
+        histogram(buckets, self.sum, self.count)
     }
+}
+
+/// Creates a histogram from upper bounds with their cumulative counts.
+pub(super) fn histogram(buckets: impl IntoIterator<Item = (f64, u64)>, sum: f64, count: u64) -> proto::Histogram {
+    let buckets = buckets.into_iter().map(|(bound, count)| {
+        let mut bucket = proto::Bucket::default();
+        bucket.set_upper_bound(bound);
+        bucket.set_cumulative_count(count);
+        bucket
+    });
+    let mut histogram = proto::Histogram::default();
+    histogram.set_bucket(buckets.collect());
+    histogram.set_sample_sum(sum);
+    histogram.set_sample_count(count);
+    histogram
 }
 
 /// Creates a metric with sorted labels, as the text format requires.
@@ -289,7 +313,7 @@ impl Collector for RunSeries {
 
     fn collect(&self) -> Vec<MetricFamily> {
         let runs = self.lock();
-        let mut metrics: [Vec<proto::Metric>; 7] = Default::default();
+        let mut metrics = vec![Vec::new(); self.families.len()];
         for ((namespace, run), (series, _)) in &*runs {
             let labels = [(RUN_LABELS[0], namespace.as_str()), (RUN_LABELS[1], run.as_str())];
             let with = |name, value| [labels[0], labels[1], (name, value)];
@@ -312,6 +336,9 @@ impl Collector for RunSeries {
             }
             for (severity, count) in &series.fired {
                 metrics[6].push(sample(MetricType::COUNTER, *count, &with("severity", severity)));
+            }
+            for (load, _) in &series.loads {
+                metrics[7..].iter_mut().zip(load.samples(labels)).for_each(|(family, metric)| family.push(metric));
             }
         }
         drop(runs);

@@ -48,6 +48,7 @@ fn record(run: &RunRef, cycle: u32, log: &str) -> CycleRecord {
         steps: vec![step; 64],
     };
     let section = SectionStatus {
+        loads: None,
         section: SectionKind::Cycle,
         cycle,
         started_at: now,

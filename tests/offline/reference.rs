@@ -33,9 +33,10 @@ fn problem(name: &str, example: Value) -> Option<String> {
         |steps: Value| json!({"serviceAccountName": "soak", "cycles": 1, "phases": [{"name": "test", "steps": steps}]});
     let mut spec = match path {
         "spec" => example["spec"].clone(),
-        "spec.monitors" => {
+        "spec.loads" | "spec.monitors" => {
             let mut spec = steps(json!([{"name": "wait", "sleep": {"duration": "1s"}}]));
-            spec["monitors"] = example["monitors"].clone();
+            let field = path.trim_start_matches("spec.");
+            spec[field] = example[field].clone();
             spec
         }
         "spec.phases.steps" => steps(example["steps"].clone()),

@@ -13,6 +13,7 @@ mod hub_switchover;
 mod image;
 mod kubectl;
 mod linters;
+mod load_images;
 mod manifests;
 mod operator;
 mod operator_image;

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::{
     audit, ci_soak,
     cluster::{self, Running},
-    faults, generate, hub_switchover, linters, operator_image, text, tools, toxiproxy, workspace,
+    faults, generate, hub_switchover, linters, load_images, operator_image, text, tools, toxiproxy, workspace,
 };
 
 /// Cluster in which the tests run.
@@ -259,6 +259,7 @@ fn read_tests(program: &str, arguments: &[&str], environment: &[(&str, String)])
 fn environment(cluster: &Running) -> Result<Vec<(&'static str, String)>> {
     cluster.load_image(&toxiproxy::build()?)?;
     cluster.load_image(&operator_image::for_tests()?)?;
+    load_images::load_all(cluster)?;
     workspace::binary("kubectl-soak")?;
     tools::debian("jq")?;
     let faketime = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);

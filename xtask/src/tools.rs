@@ -66,6 +66,8 @@ const DOWNLOAD_ATTEMPTS: u32 = 4;
 const PREBUILT_KUBERNETES: &str = "1.34.3";
 /// Version of Helm that is installed together with Kubernetes from conda-forge.
 const PREBUILT_HELM: &str = "4.2.0";
+/// Version of k6 on conda-forge.
+const K6: &str = "1.2.3";
 
 /// Version of Kubernetes that this process installs from conda-forge. If it is unset, Kubernetes is built from source.
 static KUBERNETES: OnceLock<String> = OnceLock::new();
@@ -232,16 +234,31 @@ pub fn install(packages: &[(&str, &str)]) -> Result<()> {
     apt(&arguments)
 }
 
-/// Returns the path of Prometheus. Unpacks its Debian package into the cache, because installing it would start a service.
+/// Returns the path of Prometheus.
 pub fn prometheus() -> Result<PathBuf> {
-    let directory = cache().join("bin/prometheus-debian");
-    let binary = directory.join("usr/bin/prometheus");
+    debian_server("prometheus", "usr/bin/prometheus")
+}
+
+/// Returns the path of nginx.
+pub fn nginx() -> Result<PathBuf> {
+    debian_server("nginx", "usr/sbin/nginx")
+}
+
+/// Returns the path of k6.
+pub fn k6() -> Result<PathBuf> {
+    install_from_conda("k6", K6, "k6")
+}
+
+/// Returns the path of a file in a Debian package. Unpacks the package into the cache, because installing it would start a service.
+pub fn debian_server(package: &str, file: &str) -> Result<PathBuf> {
+    let directory = cache().join(format!("bin/{package}-debian"));
+    let binary = directory.join(file);
     if binary.exists() {
         return Ok(binary);
     }
     fs::create_dir_all(&directory)?;
     apt(&["update"])?;
-    run_in(&directory, "apt-get", &["download", "prometheus"])?;
+    run_in(&directory, "apt-get", &["download", package])?;
     let package = fs::read_dir(&directory)?
         .filter_map(|entry| Some(entry.ok()?.path()))
         .find(|path| path.extension().is_some_and(|extension| extension == "deb"))

@@ -62,6 +62,9 @@ spec:
             - --injection-max-targets={{ .Values.injections.maxTargets }}
             - --injection-max-percent={{ .Values.injections.maxPercent }}
             - --injection-max-active={{ .Values.injections.maxActive }}
+            {{- with .Values.loads }}
+            - --load-max-workers={{ .maxWorkers }}
+            {{- end }}
             {{- if .Values.nodeHelper.enabled }}
             - --node-helper-namespace={{ default .Release.Namespace .Values.nodeHelper.namespace }}
             - --node-helper-service-account={{ .Values.nodeHelper.serviceAccountName }}

@@ -3,6 +3,8 @@
 //! The values of a run resemble their neighbors, failures come in groups, and two runs never have the same conditions. All error rates
 //! consider this. `cargo xtask bench verdicts` measures them, and `docs/reference/statistics.md` lists them.
 
+pub mod load;
+
 mod change_points;
 mod codec;
 mod comparison;

@@ -181,20 +181,31 @@ impl Samples {
     }
 
     /// Returns the `q` quantile. Its interval is that of [`quantile_interval`](crate::quantile_interval), plus the error of the sketch.
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the number is limited before")]
     pub fn quantile(&self, q: f64, confidence: f64) -> Option<Measurement> {
-        let (value, min, max) = (self.sketch.quantile(q)?, self.sketch.min()?, self.sketch.max()?);
+        self.quantile_from(|q| self.sketch.quantile(q), self.sketch.relative_error(), q, confidence)
+    }
+
+    /// Returns the `q` quantile of a distribution that has the same samples as the sketch, and a smaller `error`.
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the number is limited before")]
+    pub fn quantile_from(
+        &self,
+        quantile: impl Fn(f64) -> Option<f64>,
+        error: f64,
+        q: f64,
+        confidence: f64,
+    ) -> Option<Measurement> {
+        let (value, min, max) = (quantile(q)?, self.sketch.min()?, self.sketch.max()?);
         // This number of independent values would have a mean with the same error.
         let independent = self.mean_error().map_or(1.0, |mean| self.sketch.variance() / (mean.error * mean.error));
         let independent = independent.min(MAX_INDEPENDENT.min(self.count() as f64)).max(1.0).floor();
         let (low, high) = quantile_shares(independent as usize, q, confidence);
         let end = |share: Option<f64>, sign: f64| {
-            let end = share.and_then(|share| self.sketch.quantile(share));
-            let widen = |end: f64| (end + sign * end.abs() * self.sketch.relative_error()).max(min).min(max);
+            let end = share.and_then(&quantile);
+            let widen = |end: f64| (end + sign * end.abs() * error).max(min).min(max);
             end.map_or(sign * f64::INFINITY, widen)
         };
         // The bounds of a histogram often equal the threshold, and the sketch can round them up.
-        let tolerance = value.abs() * self.sketch.relative_error();
+        let tolerance = value.abs() * error;
         let (low, high) = (end(low, -1.0), end(high, 1.0));
         Some(Measurement { low, high, tolerance, ..Measurement::exact(value) })
     }

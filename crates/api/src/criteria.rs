@@ -59,7 +59,8 @@ pub struct Check {
     pub name: String,
     /// Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`, or
     /// `steps.NAME/*.outputs.OUTPUT` for those of all steps of a parallel group or of `forEach` together. Samples
-    /// of a monitor: `monitors.NAME`, and for `podUsage` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`.
+    /// of a monitor: `monitors.NAME`, and for `podUsage` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`. Outcomes of requests:
+    /// `loads.NAME` or `loads.NAME.requests.REQUEST`, and with `.latency` their latencies. With `.rate` or `.failureRate`, one value per cycle.
     #[schemars(length(min = 1, max = 200))]
     pub metric: String,
     /// Name of the metric by which `metric` is divided. Required for the statistic `Ratio`.
@@ -112,7 +113,7 @@ pub enum Statistic {
     P99,
     /// Sum of the samples, divided by the sum of another metric.
     Ratio,
-    /// Share of the cycles that failed, or of the evaluations of a monitor in which an alert condition was true.
+    /// Share of the cycles or requests that failed, or of the evaluations of a monitor in which an alert condition was true.
     FailureRate,
     /// Share of the cycles that had a transient failure.
     TransientFailureRate,
@@ -241,7 +242,7 @@ impl Baseline {
 pub enum Difference {
     /// A parameter has another value.
     Parameters,
-    /// The setup, the phases, the injections, the monitors or the cooldown differ.
+    /// The setup, the phases, the injections, the loads, the monitors or the cooldown differ.
     Spec,
     /// A cluster has another minor version of Kubernetes.
     Versions,

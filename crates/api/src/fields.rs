@@ -15,7 +15,7 @@ use super::{Duration, FailureInjection, SoakRun, duration};
 const NAMES: [&str; 8] =
     ["baseline", "checks", "cluster", "kubeconfigSecretRef", "phase", "roles", "secretName", "subresource"];
 
-static RUN: LazyLock<Fields> = LazyLock::new(|| Fields::from_spec(&SoakRun::crd()));
+static RUN: LazyLock<Fields> = LazyLock::new(|| Fields::from_spec(&SoakRun::crd()).with_load_steps());
 static INJECTION: LazyLock<Fields> = LazyLock::new(|| Fields::from_spec(&FailureInjection::crd()));
 
 /// A field that the schema does not have.
@@ -44,6 +44,15 @@ pub fn check_run(spec: &Value, path: &str) -> Result<(), UnknownField> {
 /// Returns the first unknown field.
 pub fn check_injection(spec: &Value, path: &str) -> Result<(), UnknownField> {
     INJECTION.check(spec, path)
+}
+
+/// Checks a `load` step that is stored at `path`.
+///
+/// # Errors
+///
+/// Returns the first unknown field.
+pub fn check_load_step(step: &Value, path: &str) -> Result<(), UnknownField> {
+    RUN.load_step().check(step, path)
 }
 
 /// Replaces all strings that contain `${` in the constants of a run's spec, which are the fields in which the operator doesn't evaluate
@@ -127,7 +136,7 @@ impl ConstantType {
 }
 
 /// The part of a schema that names fields.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Fields {
     /// An object with these fields.
     Object(BTreeMap<String, Fields>),
@@ -147,6 +156,36 @@ impl Fields {
         schema
             .and_then(|schema| schema.properties.as_ref()?.get("spec"))
             .map_or(Self::Any, |spec| Self::of(spec, false))
+    }
+
+    /// Returns the fields of a `load` step, given those of a run.
+    fn load_step(&self) -> Self {
+        let Self::Object(run) = self else { return Self::Any };
+        let Some(Self::List(load)) = run.get("loads") else { return Self::Any };
+        let mut step = (**load).clone();
+        if let Self::Object(fields) = &mut step {
+            fields.remove("name");
+            fields.insert("duration".into(), Self::Constant(ConstantType::Duration));
+        }
+        step
+    }
+
+    /// Adds the fields of `load` steps to those of a run, because its schema lacks them.
+    fn with_load_steps(mut self) -> Self {
+        fn insert(fields: &mut Fields, step: &Fields) {
+            match fields {
+                Fields::Object(fields) => {
+                    for (name, field) in fields {
+                        if name == "load" { field.clone_from(step) } else { insert(field, step) }
+                    }
+                }
+                Fields::List(item) => insert(item, step),
+                _ => {}
+            }
+        }
+        let step = self.load_step();
+        insert(&mut self, &step);
+        self
     }
 
     /// Returns the fields of a schema. `is_name` says whether its strings are names, see [`NAMES`].

@@ -43,6 +43,10 @@ pub mod label {
         pub const STEP: &str = "soak.dev/step";
         /// Number of the step attempt, starting at 1.
         pub const STEP_ATTEMPT: &str = "soak.dev/step-attempt";
+        /// Name of the load that a worker pod sends.
+        pub const LOAD: &str = "soak.dev/load";
+        /// Number of a worker pod among all workers of the run attempt, starting at 1.
+        pub const WORKER: &str = "soak.dev/worker";
         /// UID of the injection that created the object.
         pub const INJECTION_UID: &str = "soak.dev/injection-uid";
         /// Type of the record in a ConfigMap, such as `cycle` or `summary`.
@@ -343,6 +347,8 @@ pub mod reason {
         pub const STOP_TIMEOUT: &str = "StopTimeout";
         /// The operator crashed before it could start a step attempt. The next attempt follows.
         pub const ATTEMPT_LOST: &str = "AttemptLost";
+        /// A load can't start, its first requests have failed, or it has reached its `stopAtFailureRate`. The message has the cause.
+        pub const LOAD_FAILED: &str = "LoadFailed";
         /// The run has too many tracked objects.
         pub const TOO_MANY_OBJECTS: &str = "TooManyObjects";
     }
@@ -358,6 +364,8 @@ pub mod event {
         pub const RUN_STARTED: &str = "RunStarted";
         /// Only one of a threshold and its metric has a unit, so the threshold can mean something else than intended. The run continues.
         pub const AMBIGUOUS_THRESHOLD: &str = "AmbiguousThreshold";
+        /// A worker of a load has ended early, and is replaced. The message has the cause.
+        pub const WORKER_LOST: &str = "WorkerLost";
         /// A cycle of a run succeeded.
         pub const CYCLE_SUCCEEDED: &str = "CycleSucceeded";
         /// A cycle of a run failed. The message has the reason.

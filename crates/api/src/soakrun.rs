@@ -12,6 +12,7 @@ use super::{
     Duration,
     cluster::{ClusterSpec, MAX_CLUSTERS, MutexSpec, RoleSwapPolicy},
     criteria::Criteria,
+    load::{Load, MAX_LOADS},
     monitor::{MAX_MONITORS, Monitor, ResourceMonitor},
     notifications::Notifications,
     object_store::ObjectStore,
@@ -229,11 +230,11 @@ pub struct SoakRunSpec {
     /// Delay between two cycles. Defaults to 0s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cooldown: Option<Duration>,
-    /// Maximum duration of a cycle. A longer cycle fails. Defaults to 24h.
+    /// Maximum duration of a cycle. A longer cycle fails. Defaults to 24h, plus the durations of its `load` steps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub cycle_timeout: Option<Duration>,
-    /// Maximum duration of the setup. Defaults to 30m.
+    /// Maximum duration of the setup. Defaults to 30m, plus the durations of its `load` steps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub setup_timeout: Option<Duration>,
@@ -289,6 +290,11 @@ pub struct SoakRunSpec {
     #[schemars(length(max = 32))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub injections: Vec<RunInjection>,
+    /// Loads that worker pods send from the first cycle to the last one. The first cycle starts when all loads work.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_LOADS))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub loads: Vec<Load>,
     /// Monitors that run alongside the steps, from the start to the end of the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MAX_MONITORS))]
@@ -316,7 +322,7 @@ pub struct SoakRunSpec {
     /// Server that is notified about failures, recoveries, alerts, faults that can't be reverted, and the verdict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notifications: Option<Notifications>,
-    /// Whether to suspend the run. Running steps finish or reach their timeout, but no new steps start.
+    /// Whether to suspend the run. Running steps finish or reach their timeout, but no new steps start. Loads stop until the run resumes.
     #[serde(default, skip_serializing_if = "is_false")]
     pub suspend: bool,
     /// Any string of up to 63 characters. Changing it continues a run that `holdOnFailure` has suspended, as `kubectl soak resume` does.

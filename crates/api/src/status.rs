@@ -13,6 +13,7 @@ use super::{Condition, condition::unobserved, step::DeleteAfter};
 
 mod check;
 mod cluster;
+mod load;
 mod monitor;
 mod notification;
 mod section;
@@ -20,6 +21,7 @@ mod stored;
 
 pub use check::{BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, Origin, ProvisionalSamples};
 pub use cluster::{ClusterStatus, MutexStatus, is_same_cluster};
+pub use load::{Activation, FaultWindow, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, Slot, Worker};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};
 pub use section::{
@@ -417,6 +419,12 @@ pub struct SoakRunStatus {
     /// Alerts of monitors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alerts: Option<Alerts>,
+    /// Loads that have started.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub loads: Vec<LoadStatus>,
+    /// Number of workers that the loads have started.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub started_workers: u32,
     /// Notifications that the receiver has not accepted yet.
     #[serde(default, skip_serializing_if = "NotificationState::is_empty")]
     pub notifications: NotificationState,
@@ -434,6 +442,16 @@ impl SoakRunStatus {
     /// Returns the states of the monitors.
     pub fn monitors(&self) -> &[MonitorStatus] {
         self.alerts.as_ref().map_or(&[], |alerts| &alerts.monitors)
+    }
+
+    /// Returns the state of a load, if it has started.
+    pub fn load(&self, name: &str) -> Option<&LoadStatus> {
+        self.loads.iter().find(|load| load.name == name)
+    }
+
+    /// Returns the current workers of all loads.
+    pub fn workers(&self) -> impl Iterator<Item = &Worker> {
+        self.loads.iter().flat_map(|load| &load.activation).flat_map(Activation::workers)
     }
 
     /// Returns the latest results of the checks, followed by those of the coverage conditions.
@@ -485,6 +503,8 @@ impl Default for SoakRunStatus {
             checks: None,
             records: StoredRecords::default(),
             alerts: None,
+            loads: Vec::new(),
+            started_workers: 0,
             notifications: NotificationState::default(),
             checkpoint_error: None,
         }

@@ -77,6 +77,11 @@ impl Unit {
     /// Returns the unit in which the name of an output or a monitor ends, such as `activeSeconds`, `lag-ms` or `heapKiloBytes`. A rate such
     /// as `requestsPerSec` has none.
     pub fn from_name(name: &str) -> Self {
+        match name.strip_prefix("loads.").and_then(|name| name.rsplit_once('.')) {
+            Some((_, "latency")) => return Self::Seconds,
+            Some((_, "failureRate")) => return Self::Fraction,
+            _ => {}
+        }
         let endings = UNITS.iter().flat_map(|(unit, _, endings)| endings.iter().map(move |it| (*unit, it)));
         let found = endings.filter_map(|(unit, ending)| Some((unit, strip_word(name, ending)?)));
         let longest = found.min_by_key(|(_, rest)| rest.len());

@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{Context, hold, monitor, objects, records, set_condition, verdict};
+use super::{Context, hold, loads, monitor, objects, records, set_condition, verdict};
 use soak_api::{
     ConditionStatus,
     names::{condition_type, reason},
@@ -151,6 +151,9 @@ fn describe_activity(plan: Option<&Plan>, status: &SoakRunStatus, observations: 
                 format!("Attempt {} of phase {} did not succeed: {}", phase.attempt, phase.name, failure.message);
             return text::cut(&message, 1_024);
         }
+    }
+    if let Some(message) = loads::describe_activity(status) {
+        return message;
     }
     status
         .recent_cycles

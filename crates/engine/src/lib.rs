@@ -17,6 +17,7 @@ mod clusters;
 mod conditions;
 mod faults;
 mod hold;
+mod loads;
 mod mutex;
 mod notifications;
 mod objects;
@@ -114,11 +115,22 @@ struct Context<'a> {
     output_bytes: usize,
     /// Number of conditions of steps that this decision has evaluated.
     evaluated_conditions: usize,
+    /// State of the loads, as their steps and conditions see it.
+    loads: loads::View,
 }
 
 impl<'a> Context<'a> {
-    const fn new(run: &'a SoakRun, observations: &'a Observations, now: DateTime<Utc>) -> Self {
-        Self { run, observations, now, effects: Vec::new(), wake_at: None, output_bytes: 0, evaluated_conditions: 0 }
+    fn new(run: &'a SoakRun, observations: &'a Observations, now: DateTime<Utc>) -> Self {
+        Self {
+            run,
+            observations,
+            now,
+            effects: Vec::new(),
+            wake_at: None,
+            output_bytes: 0,
+            evaluated_conditions: 0,
+            loads: loads::View::default(),
+        }
     }
 
     /// Requests an effect, unless it was requested already.

@@ -234,12 +234,14 @@ pub(super) fn mark_deleted(
     }
 }
 
-/// Requests the deletion of pods that belong to a finished section or to a previous attempt of a step.
+/// Requests the deletion of pods that belong to a finished section or to a previous attempt of a step, and of former workers.
 pub(super) fn delete_obsolete_pods(status: &SoakRunStatus, context: &mut Context<'_>) {
     let pods = &context.observations.pods;
     let deletions: Vec<Effect> = pods
         .iter()
-        .filter(|pod| !pod.deleting && !is_needed(status, pod.key.as_ref(), pod.terminated))
+        .filter(|pod| {
+            !pod.deleting && (!is_needed(status, pod.key.as_ref(), pod.terminated) || is_former_worker(status, pod))
+        })
         .take(MAX_POD_DELETIONS)
         .map(|pod| Effect::DeletePod { name: pod.name.clone(), uid: pod.uid.clone(), cluster: pod.cluster.clone() })
         .collect();
@@ -283,6 +285,12 @@ pub(super) fn has_remaining_pods(status: &SoakRunStatus, context: &mut Context<'
     let has_pods = context.observations.pods.iter().any(|pod| !pod.cluster.is_empty())
         || context.observations.clusters.values().any(|cluster| cluster.pods_unknown);
     has_pods && !context.has_reached(status.finished_at.unwrap_or(context.now) + POD_DELETION_TIMEOUT)
+}
+
+/// Returns whether a pod is a worker that the status no longer has. A later worker means that the cached status is outdated.
+fn is_former_worker(status: &SoakRunStatus, pod: &PodObservation) -> bool {
+    let is_current = |worker| status.workers().any(|it| (status.attempt, it.number) == worker);
+    pod.worker.is_some_and(|worker| worker <= (status.attempt, status.started_workers) && !is_current(worker))
 }
 
 /// Returns whether a pod must be kept.

@@ -173,6 +173,10 @@ pub(super) fn advance(
                 status.due_at = Some(due_at);
                 continue;
             }
+            if conditions > 0 && context.loads.delays(step_plan.conditions(), due_at) {
+                status.due_at = Some(due_at);
+                continue;
+            }
             if !context.may_evaluate(conditions) {
                 return;
             }

@@ -15,8 +15,8 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
-    Context, checks, clock_skew, clusters, conditions, hold, monitor, mutex, notifications, objects, records, section,
-    verdict,
+    Context, checks, clock_skew, clusters, conditions, hold, loads, monitor, mutex, notifications, objects, records,
+    section, verdict,
 };
 use soak_api::{
     names::{self, condition_type, event, reason},
@@ -209,6 +209,7 @@ fn advance_once(plan: &Plan, status: &mut SoakRunStatus, context: &mut Context<'
     if !status.validated && status.termination.is_none() {
         return validate(status, context);
     }
+    loads::advance(plan, status, context);
     if status.current_section.is_some() {
         check_active_deadline(plan, status, context);
         return section::advance(plan, status, context);
@@ -253,10 +254,17 @@ fn advance_once(plan: &Plan, status: &mut SoakRunStatus, context: &mut Context<'
     if status.termination.is_none() {
         // A run whose last cycle has finished in time is not late.
         check_completion(plan, status, context);
+        if loads::are_finishing(status) {
+            return;
+        }
         check_active_deadline(plan, status, context);
     }
     if status.termination.is_none() {
         return start_next_cycle(plan, status, context);
+    }
+    if !loads::have_stopped(status) {
+        // The cleanup can remove the system under test, and the summary needs the last results.
+        return;
     }
     if !status.cleanup_completed {
         status.phase = RunPhase::CleaningUp;
@@ -441,6 +449,9 @@ fn check_completion(plan: &Plan, status: &mut SoakRunStatus, context: &mut Conte
             context.has_reached(started + duration.as_chrono() + excluded_time(status, context))
         });
     let result = if is_complete || is_expired {
+        if !loads::finish(status) {
+            return;
+        }
         checks::update_results(plan, status, context);
         Some(verdict::evaluate(plan, status))
     } else {
@@ -462,6 +473,9 @@ fn start_next_cycle(plan: &Plan, status: &mut SoakRunStatus, context: &mut Conte
         return;
     }
     status.phase = RunPhase::Running;
+    if !loads::are_ready(plan, status) {
+        return;
+    }
     status.next_cycle_at = None;
     section::start(plan, SectionKind::Cycle, status.cycles.completed + 1, status, context);
 }
@@ -530,12 +544,13 @@ fn finish(phase: RunPhase, status: &mut SoakRunStatus, context: &mut Context<'_>
     status.current_section = None;
     (status.suspended_at, status.hold) = (None, None);
     monitor::resolve_all(status, context);
+    status.loads.iter_mut().for_each(|load| load.activation = None);
     let (reason, message) = verdict::final_message(status);
     let type_ = if phase == RunPhase::Succeeded { ObjectEventType::Normal } else { ObjectEventType::Warning };
     context.emit_event(type_, &reason, message);
 }
 
-/// Drops effects of steps that have finished later in the same decision.
+/// Drops effects of steps and workers that have finished later in the same decision.
 fn drop_outdated_effects(status: &SoakRunStatus, context: &mut Context<'_>) {
     let is_live = |key: &StepKey| {
         status.current_section.as_ref().is_some_and(|section| {
@@ -550,6 +565,7 @@ fn drop_outdated_effects(status: &SoakRunStatus, context: &mut Context<'_>) {
     };
     context.effects.retain(|effect| match effect {
         Effect::StartStep(key) | Effect::ObserveStep(key) | Effect::StopStep(key) => is_live(key),
+        Effect::RunWorker(number) | Effect::StopWorker(number) => status.workers().any(|it| it.number == *number),
         _ => true,
     });
 }

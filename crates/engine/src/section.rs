@@ -3,7 +3,7 @@
 use chrono::{SubsecRound, TimeDelta};
 
 use super::{
-    Context, backoff, faults, hold, monitor, objects, outages,
+    Context, backoff, faults, hold, loads, monitor, objects, outages,
     phase::{self, SectionContext},
     records, run, step, totals,
 };
@@ -31,6 +31,7 @@ pub(super) fn start(plan: &Plan, section: SectionKind, cycle: u32, status: &mut 
         outcome: None,
         failure: None,
         finished_at: None,
+        loads: None,
     });
 }
 
@@ -44,13 +45,15 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
             // The variables take longer to create than all other parts of a decision.
             Some(phase) if phase.evaluates_expressions() => {
                 let scope = scope::section_scope(plan, context.run, status, &section);
+                let scope = scope.with("loads", loads::variable(plan, status, &section));
                 scope.with("monitors", monitor::variable(plan, status, context.observations))
             }
             _ => Scope::new(),
         };
         advance_phases(plan, &mut section, &scope, status, context);
     }
-    if section.outcome.is_some() && ensure_record_stored(plan, &section, status, context) {
+    let has_results = section.loads.is_some() || plan.loads.is_empty();
+    if section.outcome.is_some() && has_results && ensure_record_stored(plan, &section, status, context) {
         totals::add_section(plan, section, status, context);
         return;
     }
@@ -128,7 +131,7 @@ fn advance_phases(
             monitors: &plan.monitors,
             evaluates_expressions: phase_plan.evaluates_expressions(),
             stop_reason: cause.as_ref(),
-            suspended: status.suspended_at.is_some(),
+            suspended: status.suspended_at.is_some() || context.loads.are_resuming,
         };
         phase::advance(phase_plan, current, &mut status.tracked_objects, &section_context, context);
     }

@@ -114,7 +114,9 @@ pub(super) fn start(
         }
         Err(message) => return fail(step, reason::INVALID_EXPRESSION, &message, context.now),
     }
-    if plan.action.is_internal() {
+    if plan.load.is_some() {
+        // The load starts its workers when it sees the active step.
+    } else if plan.action.is_internal() {
         step.running_at = Some(context.now);
         step.ready = plan.background;
     } else {
@@ -231,6 +233,9 @@ pub(super) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
         }
         return;
     }
+    if plan.load.is_some() {
+        return observe_load(input, step, &key, context);
+    }
     if !plan.assertions.is_empty() {
         return finish_attempt(input, step, check_assertions(&plan.assertions, &input.scope), context);
     }
@@ -313,6 +318,20 @@ pub(super) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
     check_timeout(input, step, awaits_readiness, context);
 }
 
+/// Updates a `load` step. Its load enforces the timeouts, because a suspension pauses them.
+fn observe_load(input: &StepInput<'_>, step: &mut StepStatus, key: &StepKey, context: &mut Context<'_>) {
+    match context.loads.steps.get(key).cloned() {
+        Some(StepObservation::Finished(result)) => finish_attempt(input, step, result, context),
+        Some(StepObservation::Pending { reason, message }) => set_message(step, &reason, &message),
+        Some(StepObservation::Running { message, .. }) => {
+            step.running_at.get_or_insert(context.now);
+            step.ready |= input.plan.background;
+            set_message(step, "", &message);
+        }
+        _ => {}
+    }
+}
+
 /// Keeps a step waiting while the API server rejects its object, for example because of a quota. [`start`] limits the wait.
 fn wait_for_acceptance(plan: &StepPlan, step: &mut StepStatus, reason: &str, message: &str, context: &Context<'_>) {
     let since = *step.blocked_at.get_or_insert(step.started_at.unwrap_or(context.now));
@@ -369,7 +388,9 @@ pub(super) fn stop(input: &StepInput<'_>, step: &mut StepStatus, context: &mut C
         StepState::Active => {
             step.state = StepState::Stopping;
             step.stop_requested_at = Some(context.now);
-            if input.plan.action.start_behavior() == StartBehavior::StartsWorkload {
+            if input.plan.load.is_some() {
+                // The load stops its workers when it sees this state.
+            } else if input.plan.action.start_behavior() == StartBehavior::StartsWorkload {
                 context.request(Effect::StopStep(StepKey { attempt: step.attempt, ..input.key.clone() }));
             } else {
                 finish_stopping(input, step, context);

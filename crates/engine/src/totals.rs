@@ -88,7 +88,10 @@ fn add_cycle(
     // The intervals take too long to compute them in each decision.
     status.success_rate = verdict::format_success_rate(plan, status);
     let measurements = measure(section);
-    measurements.iter().filter(|it| !it.values.is_empty()).for_each(|it| record_metric(status, it));
+    // The status of each load has its latencies, with a higher precision.
+    let is_latency = |metric: &str| metric.starts_with("loads.") && metric.ends_with(".latency");
+    let summarized = measurements.iter().filter(|it| !it.values.is_empty() && !is_latency(&it.metric));
+    summarized.for_each(|it| record_metric(status, it));
     faults::count_tested(plan, section, status);
     checks::add_cycle(plan, section, &measurements, status, context);
     clusters::swap_roles(plan, outcome, status, context);

@@ -1,6 +1,6 @@
 //! Verdict of a run and the statistics that support it.
 
-use super::{checks, faults, monitor};
+use super::{checks, faults, loads, monitor};
 use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
     criteria::EarlyStop,
@@ -90,6 +90,14 @@ pub(super) fn evaluate(plan: &Plan, status: &SoakRunStatus) -> (&'static str, St
         Some(_) => (reason, format!("{message}; no cycle has tested these faults: {names}")),
         None => (reason, message),
     };
+    let (reason, message) =
+        loads::notes(plan, status).into_iter().fold((reason, message), |(reason, message), note| {
+            if note.prevents_success && reason == reason::CRITERIA_MET {
+                (reason::INCONCLUSIVE, format!("{}; {message}", note.message))
+            } else {
+                (reason, format!("{message}; {}", note.message))
+            }
+        });
     apply_checks(reason, message, status)
 }
 
@@ -176,9 +184,10 @@ pub(super) fn evaluate_early(plan: &Plan, status: &SoakRunStatus) -> Option<(&'s
 /// Returns whether the outcomes of the completed cycles determine the verdict.
 fn is_settled_by_cycles(plan: &Plan, status: &SoakRunStatus) -> bool {
     let (reason, _) = evaluate_criteria(plan, status);
-    // Each further cycle can fail a check, meet a coverage condition, inject a missing fault, or reduce the share of the run during
+    // Each further cycle can fail a check, meet a coverage condition, inject a missing fault, lose a worker, or reduce the share of the run during
     // which a monitor was failing.
     let is_open = !plan.criteria.checks.is_empty()
+        || !plan.loads.is_empty()
         || faults::find_untested(plan, status).iter().any(|fault| fault.is_required)
         || monitor::longest_gap(plan, status).is_some_and(|gap| gap.is_long)
         || status.check_results().iter().any(|it| it.status.outcome != Outcome::Succeeded);

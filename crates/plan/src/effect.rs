@@ -62,6 +62,10 @@ pub enum Effect {
     CheckCluster(String),
     /// Evaluate the monitor with this name once. The engine needs its state at this time or later.
     EvaluateMonitor(String, DateTime<Utc>),
+    /// Create the worker with this number unless it has existed, and read its ticks.
+    RunWorker(u32),
+    /// Stop the worker with this number, and keep its log.
+    StopWorker(u32),
     StoreRecord,
     /// Store the record of the current section in a ConfigMap, because the object store doesn't accept it.
     StoreRecordInConfigMap,

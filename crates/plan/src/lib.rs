@@ -20,7 +20,7 @@ pub use effect::{Effect, ObjectEvent, ObjectEventType};
 pub use names::{is_newer_than_status, object_key};
 pub use observations::{
     ClusterObservation, MutexObservation, Observations, PodObservation, RecordObservation, StepKey, StepObservation,
-    StepResult, UploadObservation, Validation,
+    StepResult, UploadObservation, Validation, WorkerObservation, WorkerState,
 };
 pub use plan::{Plan, PlanError};
 pub use scope::{explain_missing_output, scope, seed, step_scope};

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use sha2::{Digest, Sha256};
 
 use super::StepKey;
-use soak_api::status::{SoakRunStatus, TrackedObject};
+use soak_api::status::{SectionKind, SoakRunStatus, TrackedObject};
 
 /// Maximum length of a pod name that is also a host name.
 const MAX_NAME_LENGTH: usize = 63;
@@ -16,6 +16,11 @@ const MAX_READABLE_LENGTH: usize = 18;
 ///
 /// The name starts with readable parts. A 40-bit hash of all coordinates and the UID of the run makes it unique.
 pub fn attempt_name(run: &str, run_uid: &str, key: &StepKey) -> String {
+    name_with_marker(run, run_uid, key, 'c')
+}
+
+/// Returns the name for a key. `marker` is the letter before its cycle.
+fn name_with_marker(run: &str, run_uid: &str, key: &StepKey, marker: char) -> String {
     let StepKey { run_attempt, section, cycle, phase, step, attempt } = key;
     let mut hash = Sha256::new();
     for part in [
@@ -46,12 +51,20 @@ pub fn attempt_name(run: &str, run_uid: &str, key: &StepKey) -> String {
             let _ = write!(name, "{part}-");
         }
     }
-    let _ = write!(name, "c{cycle}-");
+    let _ = write!(name, "{marker}{cycle}-");
     for byte in &hash.finalize()[..5] {
         let _ = write!(name, "{byte:02x}");
     }
     debug_assert!(name.len() <= MAX_NAME_LENGTH);
     if name.starts_with(|c: char| c.is_ascii_digit()) { format!("r{name}") } else { name }
+}
+
+/// Returns the name of the pod of a worker, which is unique like that of a step attempt.
+pub fn worker_name(run: &str, run_uid: &str, run_attempt: u32, load: &str, number: u32) -> String {
+    // No phase has an empty name, so no step has the same key.
+    let (section, phase) = (SectionKind::Cycle, String::new());
+    let key = StepKey { run_attempt, section, cycle: number, phase, step: load.into(), attempt: 0 };
+    name_with_marker(run, run_uid, &key, 'w')
 }
 
 /// Returns the text that identifies a tracked object in observations and messages.

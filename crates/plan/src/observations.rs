@@ -1,10 +1,11 @@
 //! Observations: cluster state that the controller passes to the engine.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::monitor::MonitorObservation;
+use soak_analysis::load::Tick;
 use soak_api::status::{BaselineData, FailedPods, Failure, OutputValue, RecordRef, SectionKind, is_same_cluster};
 
 /// Time that watches need to report the current state after an interruption. Until then, nothing times out.
@@ -171,12 +172,41 @@ pub struct PodObservation {
     pub uid: String,
     /// Step attempt of the pod, if its labels contain one.
     pub key: Option<StepKey>,
+    /// Run attempt and number of a worker of a load.
+    pub worker: Option<(u32, u32)>,
     pub terminated: bool,
     pub deleting: bool,
     /// Whether only containers that an admission webhook has added still run, and the pod was not requested to stop yet.
     pub has_leftover_containers: bool,
     /// Name of the cluster. Empty for the operator's cluster.
     pub cluster: String,
+}
+
+/// State of the pod of a worker.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub enum WorkerState {
+    /// The operator is creating the pod, or searching for it.
+    #[default]
+    Unknown,
+    /// The container has not started.
+    Pending(Failure),
+    /// The container has started, but its log can't be read.
+    Unreadable(Failure),
+    Running,
+    /// The pod has ended or could not be created, and all ticks that its node still has were read.
+    Ended(Failure),
+}
+
+/// Worker of a load.
+#[derive(Clone, Debug, Default)]
+pub struct WorkerObservation {
+    pub state: WorkerState,
+    /// Ticks in order. They include all that the stored status has not counted.
+    pub ticks: Vec<Arc<Tick>>,
+    /// Whether further ticks are read only after these are counted.
+    pub is_full: bool,
+    /// Whether the operator is stopping the worker.
+    pub is_stopping: bool,
 }
 
 /// State of a cluster.
@@ -244,6 +274,8 @@ pub struct Observations {
     pub mutex: MutexObservation,
     /// Monitors that were evaluated, by name.
     pub monitors: BTreeMap<String, MonitorObservation>,
+    /// Workers of loads that the operator follows, by their number.
+    pub workers: BTreeMap<u32, WorkerObservation>,
     /// IDs of the notifications that the receiver has accepted or rejected.
     pub settled_notifications: Vec<String>,
     /// Pods of the run. Empty while the watch is not up to date.

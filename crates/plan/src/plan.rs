@@ -5,13 +5,14 @@ mod clusters;
 mod criteria;
 mod for_each;
 mod injections;
+mod loads;
 mod notifications;
 mod references;
 mod step;
 mod thresholds;
 mod timeouts;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use sha2::{Digest, Sha256};
 
@@ -32,10 +33,11 @@ use soak_api::{
     step::{Action, StartBehavior},
 };
 
-pub use checks::{AcceptedPlan, CheckPlan, MetricPlan, MetricSource};
+pub use checks::{AcceptedPlan, CheckPlan, LoadFigure, MetricPlan, MetricSource};
 pub use clusters::{ClusterPlan, ClusterPlans};
 pub use criteria::{CoveragePlan, CriteriaPlan};
 pub use for_each::StepItem;
+pub use loads::LoadPlan;
 pub(super) use references::{RESPONSE_FIELDS, check_field, resolve_parameters};
 pub use step::{AssertionPlan, InjectionTiming, StepPlan};
 
@@ -54,6 +56,8 @@ const PARAMETER_COPIES: usize = 8;
 const MAX_ERROR_PART: usize = 2_048;
 /// Maximum memory for the samples of a check, in the status and in its monitor.
 const CHECK_BYTES: usize = 48 << 10;
+/// Memory for the results of a load in the status.
+const LOAD_BYTES: usize = 512 << 10;
 /// Memory of a running monitor without its spec and its expressions.
 const MONITOR_BYTES: usize = 16 << 10;
 /// Memory of a step in the status, with its outputs and the messages of its previous attempts.
@@ -191,6 +195,10 @@ pub struct Plan {
     pub phases: Vec<PhasePlan>,
     pub cleanup: Option<PhasePlan>,
     pub monitors: Vec<MonitorPlan>,
+    /// Loads in `spec.loads`, as steps that belong to no phase.
+    pub run_loads: Vec<StepPlan>,
+    /// These loads, followed by those of the `load` steps.
+    pub loads: Vec<Arc<LoadPlan>>,
     /// Upper bound of the memory that the plan and the status of its steps take, in bytes.
     pub memory: usize,
     /// Memory that the running monitors keep, in bytes.
@@ -231,6 +239,7 @@ impl Plan {
             setup,
             phases,
             injections,
+            loads,
             monitors,
             // Only the controller reads this field.
             snapshots: _,
@@ -254,6 +263,7 @@ impl Plan {
         let mut clusters = ClusterPlans::parse(spec)?;
         let mut names = references::KnownNames::new(&parameters, Some((&clusters, monitors)), spec)?;
         let rules = names.rules.clone();
+        let run_loads = loads::parse_run_loads(loads, &names)?;
         let setup = parse_section(SETUP, setup, "spec.setup", false, &mut names)?;
         let mut phases = parse_phases(phases, &mut names)?;
         injections::add(injections, &mut phases, &names)?;
@@ -261,24 +271,28 @@ impl Plan {
         let cleanup = parse_section(CLEANUP, cleanup, "spec.cleanup", true, &mut names)?;
         let monitor_memory = estimate_monitor_memory(monitors, &parameters);
         let mut monitors = parse_monitors(monitors, &names)?;
-        criteria::mark_monitors(&mut monitors, setup.iter().chain(&phases).chain(&cleanup), &coverage);
-        let criteria = CriteriaPlan::parse(spec, coverage, &phases, &mut monitors)?;
+        let all = setup.iter().chain(&phases).chain(&cleanup);
+        criteria::mark_monitors(&mut monitors, all.clone(), &coverage);
+        let loads = loads::collect(&run_loads, all.clone())?;
+        let criteria = CriteriaPlan::parse(spec, coverage, &phases, &loads, &mut monitors)?;
         notifications::check(notifications.as_ref(), &names)?;
-        let groups = setup.iter().chain(&phases).chain(&cleanup).flat_map(|phase| &phase.groups);
-        let concurrent_steps: usize = groups.map(|it| it.steps.len().saturating_sub(usize::from(!it.background))).sum();
         let memory = tree_bytes(&serde_json::to_vec(spec).unwrap_or_default())
             + copied_bytes
             + STEP_STATUS_BYTES * steps
-            + CONCURRENT_STEP_BYTES * concurrent_steps
+            + CONCURRENT_STEP_BYTES * count_concurrent_steps(all.clone())
             + CHECK_BYTES * criteria.checks.len()
+            + LOAD_BYTES * loads.len()
             + crate::expr::PARSED_FACTOR * names.expression_bytes()
             + PARAMETER_COPIES * parameters.values().map(String::len).sum::<usize>();
-        clusters.check_steps(setup.iter().chain(&phases).chain(&cleanup))?;
+        clusters.check_steps(all.clone())?;
         if results.object_store.is_none() {
-            step::check_no_artifacts(setup.iter().chain(&phases).chain(&cleanup).flat_map(|phase| &phase.steps))?;
+            step::check_no_artifacts(all.flat_map(|phase| &phase.steps))?;
         }
         clusters.check_monitors(&monitors)?;
         let plan = Self {
+            cycle_timeout: cycle_timeout.unwrap_or_else(|| timeouts::with_loads(DEFAULT_CYCLE_TIMEOUT, &phases)),
+            setup_timeout: setup_timeout.unwrap_or_else(|| timeouts::with_loads(DEFAULT_SETUP_TIMEOUT, &setup)),
+            cleanup_timeout: cleanup_timeout.unwrap_or(DEFAULT_CLEANUP_TIMEOUT),
             digest: digest(spec),
             cycles: *cycles,
             duration: *duration,
@@ -299,13 +313,12 @@ impl Plan {
             phases,
             cleanup,
             monitors,
+            run_loads,
+            loads,
             memory,
             monitor_memory,
-            cycle_timeout: cycle_timeout.unwrap_or(DEFAULT_CYCLE_TIMEOUT),
-            setup_timeout: setup_timeout.unwrap_or(DEFAULT_SETUP_TIMEOUT),
-            cleanup_timeout: cleanup_timeout.unwrap_or(DEFAULT_CLEANUP_TIMEOUT),
         };
-        Ok(plan.with_default_timeouts())
+        loads::check_names(&plan).map(|()| plan.with_default_timeouts())
     }
 
     fn with_default_timeouts(mut self) -> Self {
@@ -361,6 +374,7 @@ impl Plan {
 pub(super) fn check_template(spec: &SoakRunSpec, parameters: &BTreeMap<String, String>) -> Result<(), PlanError> {
     check_step_count(steps_with_paths(spec).map(|(step, _)| step.parallel.len().max(1)).sum())?;
     let mut names = references::KnownNames::new(parameters, None, spec)?;
+    loads::parse_run_loads(&spec.loads, &names)?;
     parse_section(SETUP, &spec.setup, "spec.setup", false, &mut names)?;
     parse_phases(&spec.phases, &mut names)?;
     parse_section(CLEANUP, &spec.cleanup, "spec.cleanup", true, &mut names)?;
@@ -403,8 +417,8 @@ pub fn digest(spec: &SoakRunSpec) -> String {
 
 /// Returns the digest of the fields that determine what a cycle measures. Runs with different criteria or lengths have the same one.
 pub fn workload_digest(spec: &SoakRunSpec) -> String {
-    let SoakRunSpec { setup, phases, injections, monitors, cooldown, .. } = spec.clone();
-    digest(&SoakRunSpec { cooldown, setup, phases, injections, monitors, ..SoakRunSpec::default() })
+    let SoakRunSpec { setup, phases, injections, loads, monitors, cooldown, .. } = spec.clone();
+    digest(&SoakRunSpec { cooldown, setup, phases, injections, loads, monitors, ..SoakRunSpec::default() })
 }
 
 /// Returns all steps of a spec with their paths.
@@ -416,6 +430,12 @@ fn steps_with_paths(spec: &SoakRunSpec) -> impl Iterator<Item = (&Step, String)>
         .into_iter()
         .chain(phases)
         .flat_map(|(steps, path)| steps.iter().enumerate().map(move |(index, step)| (step, format!("{path}[{index}]"))))
+}
+
+/// Returns the number of steps that can run at the same time as another one.
+fn count_concurrent_steps<'a>(phases: impl Iterator<Item = &'a PhasePlan>) -> usize {
+    let groups = phases.flat_map(|phase| &phase.groups);
+    groups.map(|group| group.steps.len().saturating_sub(usize::from(!group.background))).sum()
 }
 
 fn check_step_count(count: usize) -> Result<(), PlanError> {

@@ -316,7 +316,7 @@ spec:
                       - message: cluster requires service
                         rule: '!has(self.cluster) || has(self.service)'
                     inject:
-                      description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
+                      description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                       nullable: true
                       properties:
                         cluster:
@@ -425,6 +425,11 @@ spec:
                       - apiVersion
                       - kind
                       type: object
+                    load:
+                      description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
+                      nullable: true
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
                     name:
                       description: Name of the step. It must be unique within the phase.
                       maxLength: 40
@@ -669,7 +674,7 @@ spec:
                             - message: cluster requires service
                               rule: '!has(self.cluster) || has(self.service)'
                           inject:
-                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
+                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                             nullable: true
                             properties:
                               cluster:
@@ -778,6 +783,11 @@ spec:
                             - apiVersion
                             - kind
                             type: object
+                          load:
+                            description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
+                            nullable: true
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
                           name:
                             description: Name of the step. It must be unique within the group.
                             maxLength: 40
@@ -867,7 +877,7 @@ spec:
                             - patch
                             type: object
                           pendingTimeout:
-                            description: Maximum time for the pod of a `pod` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
+                            description: Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
                             maxLength: 32
                             nullable: true
                             type: string
@@ -1095,7 +1105,7 @@ spec:
                             - duration
                             type: object
                           timeout:
-                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
+                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
                             maxLength: 32
                             nullable: true
                             type: string
@@ -1166,8 +1176,8 @@ spec:
                         - name
                         type: object
                         x-kubernetes-validations:
-                        - message: a parallel step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, inject, assert, sleep
-                          rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.inject), has(self.assert), has(self.sleep)].exists_one(set, set)'
+                        - message: a parallel step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep
+                          rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep)].exists_one(set, set)'
                       maxItems: 16
                       minItems: 1
                       type: array
@@ -1232,7 +1242,7 @@ spec:
                       - patch
                       type: object
                     pendingTimeout:
-                      description: Maximum time for the pod of a `pod` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
+                      description: Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
                       maxLength: 32
                       nullable: true
                       type: string
@@ -1466,7 +1476,7 @@ spec:
                       - duration
                       type: object
                     timeout:
-                      description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
+                      description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
                       maxLength: 32
                       nullable: true
                       type: string
@@ -1537,8 +1547,8 @@ spec:
                   - name
                   type: object
                   x-kubernetes-validations:
-                  - message: a step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, inject, assert, sleep, parallel
-                    rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.inject), has(self.assert), has(self.sleep), has(self.parallel)].exists_one(set, set)'
+                  - message: a step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep, parallel
+                    rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep), has(self.parallel)].exists_one(set, set)'
                   - message: background must not be set for a parallel group
                     rule: '!(has(self.background) && self.background && has(self.parallel))'
                 maxItems: 32
@@ -1671,7 +1681,7 @@ spec:
                           description: Largest allowed value, in the same format as `min`.
                           x-kubernetes-preserve-unknown-fields: true
                         metric:
-                          description: 'Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`, or `steps.NAME/*.outputs.OUTPUT` for those of all steps of a parallel group or of `forEach` together. Samples of a monitor: `monitors.NAME`, and for `podUsage` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`.'
+                          description: 'Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`, or `steps.NAME/*.outputs.OUTPUT` for those of all steps of a parallel group or of `forEach` together. Samples of a monitor: `monitors.NAME`, and for `podUsage` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`. Outcomes of requests: `loads.NAME` or `loads.NAME.requests.REQUEST`, and with `.latency` their latencies. With `.rate` or `.failureRate`, one value per cycle.'
                           maxLength: 200
                           minLength: 1
                           type: string
@@ -1796,7 +1806,7 @@ spec:
                     type: string
                 type: object
               cycleTimeout:
-                description: Maximum duration of a cycle. A longer cycle fails. Defaults to 24h.
+                description: Maximum duration of a cycle. A longer cycle fails. Defaults to 24h, plus the durations of its `load` steps.
                 maxLength: 32
                 nullable: true
                 type: string
@@ -1934,6 +1944,652 @@ spec:
                   - template
                   type: object
                 maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+              loads:
+                description: Loads that worker pods send from the first cycle to the last one. The first cycle starts when all loads work.
+                items:
+                  description: Load that lasts from the first cycle to the last one.
+                  properties:
+                    env:
+                      description: Environment variables of the workers, each with `name` and `value` or `valueFrom`.
+                      items:
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      maxItems: 128
+                      type: array
+                    http:
+                      description: Requests for the built-in generator, which needs no script or image.
+                      nullable: true
+                      properties:
+                        auth:
+                          description: Credentials of all requests.
+                          nullable: true
+                          properties:
+                            basic:
+                              description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            bearerToken:
+                              description: Secret with a bearer token.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                          type: object
+                        connectionLifetime:
+                          description: Time after which a connection is replaced, so that new pods of a Service get requests. Defaults to 30s.
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
+                            rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                        headers:
+                          description: Headers of all requests.
+                          items:
+                            description: HTTP header. Exactly one of `value` and `valueFrom` is set.
+                            properties:
+                              name:
+                                description: Name of the header.
+                                maxLength: 256
+                                minLength: 1
+                                type: string
+                              value:
+                                description: Value of the header.
+                                maxLength: 4096
+                                nullable: true
+                                type: string
+                              valueFrom:
+                                description: Secret or ConfigMap with the value of the header.
+                                nullable: true
+                                properties:
+                                  configMapKeyRef:
+                                    description: Key of a ConfigMap.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                  secretKeyRef:
+                                    description: Key of a Secret.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                type: object
+                            required:
+                            - name
+                            type: object
+                          maxItems: 32
+                          type: array
+                        maxInFlight:
+                          description: Maximum number of concurrent requests from one worker to one server. Further requests wait, and are dropped at their timeout. Defaults to 1,000.
+                          maximum: 100000.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        protocol:
+                          description: Version of HTTP.
+                          enum:
+                          - HTTP1
+                          - HTTP2
+                          nullable: true
+                          type: string
+                        requests:
+                          description: Requests to send, each as often as its weight says.
+                          items:
+                            description: Request of the built-in generator.
+                            properties:
+                              body:
+                                description: Body of the request. If it starts with `{` or `[`, the header `Content-Type` defaults to `application/json`.
+                                maxLength: 65536
+                                nullable: true
+                                type: string
+                              bodyContains:
+                                description: String that the body of the response must contain.
+                                maxLength: 4096
+                                minLength: 1
+                                nullable: true
+                                type: string
+                              expectedStatus:
+                                description: Statuses with which the request succeeds. Defaults to all below 400. Redirects are not followed.
+                                items:
+                                  maximum: 599.0
+                                  minimum: 100.0
+                                  type: integer
+                                maxItems: 16
+                                type: array
+                              headers:
+                                description: Headers of this request. They replace those of all requests with the same name.
+                                items:
+                                  description: HTTP header. Exactly one of `value` and `valueFrom` is set.
+                                  properties:
+                                    name:
+                                      description: Name of the header.
+                                      maxLength: 256
+                                      minLength: 1
+                                      type: string
+                                    value:
+                                      description: Value of the header.
+                                      maxLength: 4096
+                                      nullable: true
+                                      type: string
+                                    valueFrom:
+                                      description: Secret or ConfigMap with the value of the header.
+                                      nullable: true
+                                      properties:
+                                        configMapKeyRef:
+                                          description: Key of a ConfigMap.
+                                          nullable: true
+                                          properties:
+                                            key:
+                                              description: Key in the data of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                            name:
+                                              description: Name of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                          required:
+                                          - key
+                                          - name
+                                          type: object
+                                        secretKeyRef:
+                                          description: Key of a Secret.
+                                          nullable: true
+                                          properties:
+                                            key:
+                                              description: Key in the data of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                            name:
+                                              description: Name of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                          required:
+                                          - key
+                                          - name
+                                          type: object
+                                      type: object
+                                  required:
+                                  - name
+                                  type: object
+                                maxItems: 32
+                                type: array
+                              method:
+                                description: 'HTTP method: `GET` (default), `HEAD`, `POST`, `PUT`, `PATCH`, `DELETE` or `OPTIONS`.'
+                                nullable: true
+                                pattern: ^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$
+                                type: string
+                              name:
+                                description: Name of the request. Checks read its results as `loads.LOAD.requests.NAME`.
+                                maxLength: 40
+                                minLength: 1
+                                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                type: string
+                              url:
+                                description: URL with the scheme `http` or `https`. Workers run in the namespace of the run, so `http://shop/` reaches its Service `shop`.
+                                maxLength: 2048
+                                minLength: 1
+                                type: string
+                              weight:
+                                description: Frequency of the request in relation to the others. Defaults to 1.
+                                maximum: 1000000.0
+                                minimum: 1.0
+                                nullable: true
+                                type: integer
+                            required:
+                            - name
+                            - url
+                            type: object
+                          maxItems: 32
+                          minItems: 1
+                          type: array
+                        timeout:
+                          description: Maximum time from the planned start of a request to the end of its response. Defaults to 10s.
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
+                            rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                        tls:
+                          description: Certificates for URLs with the scheme `https`.
+                          nullable: true
+                          properties:
+                            caBundle:
+                              description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                              maxLength: 65536
+                              nullable: true
+                              type: string
+                            caBundleFrom:
+                              description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                            clientCertificate:
+                              description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            insecureSkipVerify:
+                              description: Whether to accept any certificate of the server, such as a self-signed one.
+                              type: boolean
+                            serverName:
+                              description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                          type: object
+                        variables:
+                          description: Values that change with each request. URLs and bodies contain them as `$(NAME)`.
+                          items:
+                            description: Value that changes with each request. Exactly one of `counter`, `random`, `values` and `uuid` is set.
+                            properties:
+                              counter:
+                                description: First value of a counter over all requests and workers of the load.
+                                format: int64
+                                nullable: true
+                                type: integer
+                              name:
+                                description: Name of the variable.
+                                maxLength: 63
+                                minLength: 1
+                                pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                                type: string
+                              random:
+                                description: Range of random whole numbers.
+                                nullable: true
+                                properties:
+                                  max:
+                                    description: Largest number.
+                                    format: int64
+                                    type: integer
+                                  min:
+                                    description: Smallest number.
+                                    format: int64
+                                    type: integer
+                                required:
+                                - max
+                                - min
+                                type: object
+                              uuid:
+                                description: Whether the value is a random UUID.
+                                type: boolean
+                              values:
+                                description: Strings of which each request gets a random one. They are escaped in a URL, and inserted as they are in a body.
+                                items:
+                                  maxLength: 32768
+                                  type: string
+                                maxItems: 1000
+                                type: array
+                            required:
+                            - name
+                            type: object
+                          maxItems: 16
+                          type: array
+                      required:
+                      - requests
+                      type: object
+                    k6:
+                      description: Script for k6. It determines the rate, and its thresholds become checks of the run.
+                      nullable: true
+                      properties:
+                        args:
+                          description: Further arguments for the program.
+                          items:
+                            maxLength: 4096
+                            type: string
+                          maxItems: 64
+                          type: array
+                        ignoredThresholds:
+                          description: Metrics whose thresholds don't become checks, written as in the script.
+                          items:
+                            maxLength: 1024
+                            type: string
+                          maxItems: 64
+                          type: array
+                        image:
+                          description: Image that has the program in its `PATH`.
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        path:
+                          description: Path of the script in the image.
+                          maxLength: 1024
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        script:
+                          description: Source code of the script. The operator evaluates no expressions in it; pass values in `env`.
+                          maxLength: 131072
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        scriptFrom:
+                          description: ConfigMap or Secret with the script. Its other keys are files in the same directory, which the script can import.
+                          nullable: true
+                          properties:
+                            configMapKeyRef:
+                              description: Key of a ConfigMap.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the data of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            secretKeyRef:
+                              description: Key of a Secret.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the data of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                      required:
+                      - image
+                      type: object
+                    locust:
+                      description: Script for Locust.
+                      nullable: true
+                      properties:
+                        args:
+                          description: Further arguments for the program.
+                          items:
+                            maxLength: 4096
+                            type: string
+                          maxItems: 64
+                          type: array
+                        host:
+                          description: URL to which the paths of the script are relative. Defaults to the `host` in the script.
+                          maxLength: 2048
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        image:
+                          description: Image that has the program in its `PATH`.
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        path:
+                          description: Path of the script in the image.
+                          maxLength: 1024
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        script:
+                          description: Source code of the script. The operator evaluates no expressions in it; pass values in `env`.
+                          maxLength: 131072
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        scriptFrom:
+                          description: ConfigMap or Secret with the script. Its other keys are files in the same directory, which the script can import.
+                          nullable: true
+                          properties:
+                            configMapKeyRef:
+                              description: Key of a ConfigMap.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the data of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            secretKeyRef:
+                              description: Key of a Secret.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the data of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                        spawnRate:
+                          description: Number of users that start per second. Defaults to `users`.
+                          maximum: 1000000.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        users:
+                          description: Number of users of all workers together.
+                          maximum: 1000000.0
+                          minimum: 1.0
+                          type: integer
+                      required:
+                      - image
+                      - users
+                      type: object
+                    minShare:
+                      description: Share of the requested load that the workers must send for the run to succeed, as a percentage. Defaults to `99%`.
+                      maxLength: 12
+                      nullable: true
+                      pattern: ^[0-9]+(\.[0-9]+)?%$
+                      type: string
+                    name:
+                      description: Name of the load. Checks and expressions read its results as `loads.NAME`.
+                      maxLength: 40
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    rate:
+                      description: Number of requests per second that all workers together send with `http`. With `stages`, the rate at the start, which defaults to 0.
+                      maximum: 10000000.0
+                      minimum: 0.0
+                      nullable: true
+                      type: integer
+                    resources:
+                      description: 'Resource requests and limits of each worker. They replace the defaults: requests of 100m CPU and 32Mi, and limits of 1 CPU and 256Mi. Scripts request 128Mi, and have limits of 2 CPUs and 1Gi.'
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    stages:
+                      description: Changes of the rate of `http`, in order. The rate of the last stage continues until the load ends.
+                      items:
+                        description: Even change of the rate.
+                        properties:
+                          duration:
+                            description: Duration of the stage. With 0s, the rate changes at once.
+                            maxLength: 32
+                            type: string
+                            x-kubernetes-validations:
+                            - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
+                              rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                          rate:
+                            description: Number of requests per second at the end of the stage.
+                            maximum: 10000000.0
+                            minimum: 0.0
+                            type: integer
+                        required:
+                        - duration
+                        - rate
+                        type: object
+                      maxItems: 32
+                      type: array
+                    stopAtFailureRate:
+                      description: Share of failed requests within ten seconds at which the load stops and fails, such as `50%`. If unset, failures don't stop it.
+                      maxLength: 12
+                      nullable: true
+                      pattern: ^[0-9]+(\.[0-9]+)?%$
+                      type: string
+                    template:
+                      description: Pod template of the workers with `metadata` and `spec`, for fields such as `nodeSelector` and `imagePullSecrets`.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    warmUp:
+                      description: Time at the start of the load whose requests don't count. The first cycle, or the next step, waits for its end. Defaults to 0s.
+                      maxLength: 32
+                      nullable: true
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
+                        rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                    workers:
+                      description: Number of pods that share the load. Defaults to 1.
+                      maximum: 256.0
+                      minimum: 1.0
+                      nullable: true
+                      type: integer
+                  required:
+                  - name
+                  type: object
+                maxItems: 8
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
@@ -2688,7 +3344,7 @@ spec:
                             - message: cluster requires service
                               rule: '!has(self.cluster) || has(self.service)'
                           inject:
-                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
+                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                             nullable: true
                             properties:
                               cluster:
@@ -2797,6 +3453,11 @@ spec:
                             - apiVersion
                             - kind
                             type: object
+                          load:
+                            description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
+                            nullable: true
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
                           name:
                             description: Name of the step. It must be unique within the phase.
                             maxLength: 40
@@ -3041,7 +3702,7 @@ spec:
                                   - message: cluster requires service
                                     rule: '!has(self.cluster) || has(self.service)'
                                 inject:
-                                  description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
+                                  description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                                   nullable: true
                                   properties:
                                     cluster:
@@ -3150,6 +3811,11 @@ spec:
                                   - apiVersion
                                   - kind
                                   type: object
+                                load:
+                                  description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
+                                  nullable: true
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 name:
                                   description: Name of the step. It must be unique within the group.
                                   maxLength: 40
@@ -3239,7 +3905,7 @@ spec:
                                   - patch
                                   type: object
                                 pendingTimeout:
-                                  description: Maximum time for the pod of a `pod` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
+                                  description: Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
                                   maxLength: 32
                                   nullable: true
                                   type: string
@@ -3467,7 +4133,7 @@ spec:
                                   - duration
                                   type: object
                                 timeout:
-                                  description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
+                                  description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
                                   maxLength: 32
                                   nullable: true
                                   type: string
@@ -3538,8 +4204,8 @@ spec:
                               - name
                               type: object
                               x-kubernetes-validations:
-                              - message: a parallel step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, inject, assert, sleep
-                                rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.inject), has(self.assert), has(self.sleep)].exists_one(set, set)'
+                              - message: a parallel step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep
+                                rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep)].exists_one(set, set)'
                             maxItems: 16
                             minItems: 1
                             type: array
@@ -3604,7 +4270,7 @@ spec:
                             - patch
                             type: object
                           pendingTimeout:
-                            description: Maximum time for the pod of a `pod` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
+                            description: Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
                             maxLength: 32
                             nullable: true
                             type: string
@@ -3838,7 +4504,7 @@ spec:
                             - duration
                             type: object
                           timeout:
-                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
+                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
                             maxLength: 32
                             nullable: true
                             type: string
@@ -3909,8 +4575,8 @@ spec:
                         - name
                         type: object
                         x-kubernetes-validations:
-                        - message: a step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, inject, assert, sleep, parallel
-                          rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.inject), has(self.assert), has(self.sleep), has(self.parallel)].exists_one(set, set)'
+                        - message: a step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep, parallel
+                          rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep), has(self.parallel)].exists_one(set, set)'
                         - message: background must not be set for a parallel group
                           rule: '!(has(self.background) && self.background && has(self.parallel))'
                       maxItems: 32
@@ -4317,7 +4983,7 @@ spec:
                       - message: cluster requires service
                         rule: '!has(self.cluster) || has(self.service)'
                     inject:
-                      description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
+                      description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                       nullable: true
                       properties:
                         cluster:
@@ -4426,6 +5092,11 @@ spec:
                       - apiVersion
                       - kind
                       type: object
+                    load:
+                      description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
+                      nullable: true
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
                     name:
                       description: Name of the step. It must be unique within the phase.
                       maxLength: 40
@@ -4670,7 +5341,7 @@ spec:
                             - message: cluster requires service
                               rule: '!has(self.cluster) || has(self.service)'
                           inject:
-                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`.
+                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                             nullable: true
                             properties:
                               cluster:
@@ -4779,6 +5450,11 @@ spec:
                             - apiVersion
                             - kind
                             type: object
+                          load:
+                            description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
+                            nullable: true
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
                           name:
                             description: Name of the step. It must be unique within the group.
                             maxLength: 40
@@ -4868,7 +5544,7 @@ spec:
                             - patch
                             type: object
                           pendingTimeout:
-                            description: Maximum time for the pod of a `pod` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
+                            description: Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
                             maxLength: 32
                             nullable: true
                             type: string
@@ -5096,7 +5772,7 @@ spec:
                             - duration
                             type: object
                           timeout:
-                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
+                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
                             maxLength: 32
                             nullable: true
                             type: string
@@ -5167,8 +5843,8 @@ spec:
                         - name
                         type: object
                         x-kubernetes-validations:
-                        - message: a parallel step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, inject, assert, sleep
-                          rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.inject), has(self.assert), has(self.sleep)].exists_one(set, set)'
+                        - message: a parallel step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep
+                          rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep)].exists_one(set, set)'
                       maxItems: 16
                       minItems: 1
                       type: array
@@ -5233,7 +5909,7 @@ spec:
                       - patch
                       type: object
                     pendingTimeout:
-                      description: Maximum time for the pod of a `pod` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
+                      description: Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
                       maxLength: 32
                       nullable: true
                       type: string
@@ -5467,7 +6143,7 @@ spec:
                       - duration
                       type: object
                     timeout:
-                      description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
+                      description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
                       maxLength: 32
                       nullable: true
                       type: string
@@ -5538,8 +6214,8 @@ spec:
                   - name
                   type: object
                   x-kubernetes-validations:
-                  - message: a step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, inject, assert, sleep, parallel
-                    rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.inject), has(self.assert), has(self.sleep), has(self.parallel)].exists_one(set, set)'
+                  - message: a step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep, parallel
+                    rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep), has(self.parallel)].exists_one(set, set)'
                   - message: background must not be set for a parallel group
                     rule: '!(has(self.background) && self.background && has(self.parallel))'
                 maxItems: 32
@@ -5548,7 +6224,7 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               setupTimeout:
-                description: Maximum duration of the setup. Defaults to 30m.
+                description: Maximum duration of the setup. Defaults to 30m, plus the durations of its `load` steps.
                 maxLength: 32
                 nullable: true
                 type: string
@@ -5629,7 +6305,7 @@ spec:
                 maxItems: 16
                 type: array
               suspend:
-                description: Whether to suspend the run. Running steps finish or reach their timeout, but no new steps start.
+                description: Whether to suspend the run. Running steps finish or reach their timeout, but no new steps start. Loads stop until the run resumes.
                 type: boolean
               suspendedTimePolicy:
                 description: 'Policy for suspended time: it counts towards `duration` and `activeDeadline` (`Include`, the default), or it doesn''t (`Exclude`).'
@@ -5885,6 +6561,37 @@ spec:
               joinsBaseline:
                 description: Whether the run is inconclusive, but later runs with `baseline.lastRuns` use it, because its changes are within their thresholds.
                 type: boolean
+              loads:
+                description: Loads that have started. They are updated every five seconds.
+                items:
+                  description: Progress of a load.
+                  properties:
+                    current:
+                      description: Rate, share of failed requests and 99th percentile of the last ten seconds. Unset while no worker sends requests.
+                      nullable: true
+                      type: string
+                    failures:
+                      description: Number of failed requests so far.
+                      minimum: 0.0
+                      type: integer
+                    name:
+                      description: Name of the load or of its step.
+                      type: string
+                    requests:
+                      description: Number of requests so far, including failed ones.
+                      minimum: 0.0
+                      type: integer
+                    workers:
+                      description: Number of workers that send requests.
+                      minimum: 0.0
+                      type: integer
+                  required:
+                  - failures
+                  - name
+                  - requests
+                  - workers
+                  type: object
+                type: array
               message:
                 default: ''
                 description: Current activity, or why the run has ended.

@@ -48,7 +48,7 @@ fn helper_manifest(task: &HelperTask, command: HelperCommand) -> Value {
 fn parse_command(arguments: &Value) -> helper::NodeHelper {
     match helper::parse_command(arguments).unwrap() {
         helper::Command::NodeHelper(helper) => helper,
-        helper::Command::Stress(_) | helper::Command::Artifacts(_) => panic!("expected the node helper"),
+        _ => panic!("expected the node helper"),
     }
 }
 

@@ -1,12 +1,17 @@
 //! Selects the objects that a fault affects.
 
 use kube::{
-    Api, Resource,
+    Api, Resource, ResourceExt,
     api::{DynamicObject, ListParams, TypeMeta},
 };
 
 use super::{FaultContext, InjectionError, probe};
-use soak_api::{failureinjection::ObjectRef, fault::Fault, limits, names::reason};
+use soak_api::{
+    failureinjection::ObjectRef,
+    fault::Fault,
+    limits,
+    names::{label, reason},
+};
 use soak_net::{
     cluster::{
         error::{ApiFailure, Class},
@@ -32,7 +37,8 @@ pub(super) struct SelectedTargets {
     pub(super) not_found_message: String,
 }
 
-/// Selects targets from the objects that match `plan`. Objects that are being deleted never match.
+/// Selects targets from the objects that match `plan`. Objects that are being deleted never match, and neither do the workers of
+/// loads, because a fault would hide its own effect.
 pub(super) async fn select_targets(
     ctx: &FaultContext<'_>,
     plan: &TargetPlan,
@@ -123,6 +129,7 @@ impl Candidates {
         // The API server of a tenant can return names of any length.
         let has_valid_name = |object: &DynamicObject| object.meta().name.as_deref().is_some_and(is_path_segment);
         objects.retain(|object| object.meta().deletion_timestamp.is_none() && has_valid_name(object));
+        objects.retain(|object| plan.kind != "Pod" || !object.labels().contains_key(label::WORKER));
         for object in &mut objects {
             normalize(object, plan);
         }

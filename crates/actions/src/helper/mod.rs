@@ -1,5 +1,5 @@
 //! Programs of the operator's image that run in other pods. The node helper pauses the processes of a container, sends signals to them, or
-//! blocks the traffic of a pod. [`artifacts`] prints the files of a step.
+//! blocks the traffic of a pod. [`artifacts`] prints the files of a step. The workers of loads are in [`soak_load`].
 //!
 //! These programs are part of the operator's binary, so that one image is enough. The node helper does not use the Kubernetes API: its
 //! arguments name a container, an action and a deadline. The helper reverts its fault even if the operator is down, and succeeds only after
@@ -16,7 +16,7 @@ mod resolv;
 mod signals;
 mod stress;
 
-use std::process::ExitCode;
+use std::{path::PathBuf, process::ExitCode};
 
 use chrono::{DateTime, Utc};
 use clap::{Args, Subcommand, ValueEnum};
@@ -74,6 +74,12 @@ pub enum Command {
     /// Print the files that a step leaves behind.
     #[command(hide = true)]
     Artifacts(artifacts::Artifacts),
+    /// Send a part of a load.
+    #[command(hide = true)]
+    Load { config: PathBuf },
+    /// Copy this program to a file.
+    #[command(hide = true)]
+    Install { path: PathBuf },
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -117,17 +123,22 @@ pub struct NodeHelper {
 
 /// Runs a program.
 pub fn main(command: Command) -> ExitCode {
-    let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-        Ok(runtime) => runtime,
+    match command {
+        Command::NodeHelper(helper) => block_on(lifecycle::run(&helper)),
+        Command::Stress(stress) => block_on(stress.run()),
+        Command::Artifacts(artifacts) => block_on(artifacts.run()),
+        Command::Load { config } => soak_load::main(&config),
+        Command::Install { path } => soak_load::install(&path),
+    }
+}
+
+fn block_on(program: impl Future<Output = impl Into<ExitCode>>) -> ExitCode {
+    match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+        Ok(runtime) => runtime.block_on(program).into(),
         Err(error) => {
             eprintln!("failed to start the runtime: {error}");
-            return ExitStatus::NotStarted.into();
+            ExitStatus::NotStarted.into()
         }
-    };
-    match command {
-        Command::NodeHelper(helper) => runtime.block_on(lifecycle::run(&helper)).into(),
-        Command::Stress(stress) => runtime.block_on(stress.run()).into(),
-        Command::Artifacts(artifacts) => runtime.block_on(artifacts.run()).into(),
     }
 }
 

@@ -72,8 +72,10 @@ impl RunIdentity {
 pub struct StepSettings {
     /// Networks that requests of `http` steps can reach.
     pub networks: Networks,
-    /// Image of the operator, which also contains the program that packs artifacts.
+    /// Image of the operator, which also contains the workers of loads and the program that packs artifacts.
     pub helper_image: Option<String>,
+    /// Maximum number of workers of a load, if the administrator limits it.
+    pub max_workers: Option<u32>,
 }
 
 /// A step attempt and everything that is needed to execute it.
@@ -166,7 +168,7 @@ pub(super) fn run_labels(run: &RunIdentity) -> Vec<(&'static str, String)> {
 }
 
 /// Truncates a string to a valid label value.
-fn label_value(text: &str) -> String {
+pub(super) fn label_value(text: &str) -> String {
     let mut value = text.to_owned();
     value.truncate(value.floor_char_boundary(MAX_LABEL));
     value.truncate(value.trim_end_matches(|c: char| !c.is_ascii_alphanumeric()).len());

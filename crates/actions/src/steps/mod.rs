@@ -20,6 +20,7 @@ mod inject;
 mod job;
 mod job_pods;
 mod list;
+mod load;
 mod logs;
 pub(crate) mod manifest;
 mod object;
@@ -49,6 +50,7 @@ use soak_net::cluster::{access::Permission, error::ApiFailure};
 use soak_plan::observations::StepObservation;
 
 pub use context::{RunIdentity, StartedStep, StepContext, StepHandle, StepSettings};
+pub use load::{Assignment, Supervisor, WorkerHandle, worker_manifest};
 pub use logs::{
     ContainerLog, LogTail, MAX_BYTES as MAX_LOG_BYTES, MAX_LINES as MAX_LOG_LINES, check_log, read_artifacts, read_log,
     read_tail, stream_artifacts, stream_log,

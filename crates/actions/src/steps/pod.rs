@@ -48,6 +48,7 @@ pub fn observe_pods(cluster_name: &str, cluster: &Cluster, namespace: &str, run_
         name: pod.name.clone(),
         uid: pod.uid.clone(),
         key: pod.step_attempt.as_ref().map(step_key),
+        worker: pod.worker,
         terminated: pod.has_ended(),
         deleting: pod.deletion_timestamp.is_some(),
         has_leftover_containers: pod.has_leftover_containers && pod.active_deadline_seconds != Some(1),

@@ -10,12 +10,12 @@ use crate::declared_containers;
 use soak_api::{names::label, step::PodStep};
 
 /// Directory in which the `files` of a step are mounted.
-const FILES_PATH: &str = "/soak/files";
+pub(super) const FILES_PATH: &str = "/soak/files";
 const FILES_VOLUME: &str = "soak-files";
 /// Name of the first container, unless the template sets another name.
 const MAIN_CONTAINER: &str = "main";
 /// Maximum total size of the files of a pod. Kubernetes limits all annotations together to 262,144 bytes.
-const MAX_FILES_BYTES: usize = 200_000;
+pub(super) const MAX_FILES_BYTES: usize = 200_000;
 
 /// Values for a pod that do not come from the step.
 pub(super) struct PodParts<'a> {
@@ -134,7 +134,7 @@ fn add_files(base: &mut Value, files: &std::collections::BTreeMap<String, String
 }
 
 /// Merges the template into the manifest. Its first container changes the first container of the short form, even if the names differ.
-fn merge_template(mut base: Value, mut template: Value) -> Result<Value, String> {
+pub(super) fn merge_template(mut base: Value, mut template: Value) -> Result<Value, String> {
     let fields = template.as_object().ok_or("template: must be an object")?;
     if let Some(unknown) =
         fields.keys().find(|field| !matches!(field.as_str(), "metadata" | "spec" | "apiVersion" | "kind"))

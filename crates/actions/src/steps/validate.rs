@@ -79,6 +79,9 @@ async fn run_checks(
                         .map(move |step| (sample_key(section, &phase.name, step), step, step.scope(scope)))
                 })
             })
+            .chain(
+                plan.run_loads.iter().map(|step| (sample_key(SectionKind::Cycle, "", step), step, step.scope(scope))),
+            )
             .collect();
     // If a role can refer to several clusters, validate the step on each of them.
     let mut contexts: Vec<StepContext<'_>> = Vec::new();

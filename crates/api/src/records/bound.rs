@@ -1,12 +1,13 @@
 //! Truncates records that are too long (S11).
 //!
-//! Details are removed in ascending order of importance: samples of monitors and snapshots, names of artifacts, logs of successful steps,
+//! Details are removed in ascending order of importance: samples of monitors, histograms of single requests and snapshots, names of artifacts, logs of successful steps,
 //! other logs, commands, long messages, outputs, earlier attempts, and finally steps and phases. The rest always fits, so each record can
 //! be stored and each run can end.
 
 use serde::Serialize;
 
 use super::{
+    load::LoadRecord,
     monitor::MonitorRecord,
     provenance::Snapshot,
     record::{CycleRecord, Environment, LogRecord, RunRef, StepRecord},
@@ -98,6 +99,7 @@ impl Truncate for CycleRecord {
     fn cut(&mut self, number: usize) {
         match CUTS[number] {
             Cut::Samples => {
+                self.loads.iter_mut().for_each(LoadRecord::forget_histograms);
                 self.monitors.iter_mut().for_each(forget_samples);
                 self.snapshot.iter_mut().for_each(forget_objects);
             }
@@ -142,6 +144,7 @@ impl Truncate for CycleRecord {
                 self.snapshot = None;
                 self.alerts.clear();
                 self.monitors.clear();
+                self.loads.clear();
                 self.failure.iter_mut().for_each(|failure| shorten(&mut failure.reason, 128));
                 forget_most(&mut self.run, &mut self.environment);
             }
@@ -163,6 +166,7 @@ impl Truncate for SummaryRecord {
 
     fn cut(&mut self, number: usize) {
         let bytes = [1_024, 256, 128, 128][number];
+        self.loads.iter_mut().for_each(LoadRecord::forget_histograms);
         self.monitors.iter_mut().for_each(forget_samples);
         self.snapshots.iter_mut().for_each(forget_objects);
         self.provenance.iter_mut().for_each(|manifest| manifest.spec = None);
@@ -179,6 +183,7 @@ impl Truncate for SummaryRecord {
             self.provenance = None;
             self.alerts.clear();
             self.monitors.clear();
+            self.loads.clear();
             self.recent_cycles.clear();
             shorten(&mut self.verdict.reason, bytes);
             let sections = self.setup.iter_mut().chain(&mut self.cleanup);

@@ -42,7 +42,8 @@ impl CycleRecord {
         environment: &Environment,
     ) -> Self {
         // The pattern has all fields, so that a new field of the status doesn't compile until it is handled here.
-        let SectionStatus { section, cycle, started_at, deadline: _, phases, outcome, failure, finished_at } = status;
+        let SectionStatus { section, cycle, started_at, deadline: _, phases, outcome, failure, finished_at, loads } =
+            status;
         let mut record = Self {
             schema: CycleSchema::V1,
             run: run.clone(),
@@ -60,6 +61,7 @@ impl CycleRecord {
             snapshot: None,
             alerts: Vec::new(),
             monitors: Vec::new(),
+            loads: loads.clone().unwrap_or_default(),
         };
         for phase in &mut record.phases {
             for step in phase.steps.iter_mut().filter(|step| step.state == StepState::Failed) {

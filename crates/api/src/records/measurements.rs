@@ -2,13 +2,15 @@
 
 use std::collections::HashMap;
 
-use super::{CycleRecord, PhaseRecord, StepRecord};
+use super::{CycleRecord, LoadRecord, PhaseRecord, StepRecord};
 use crate::{
+    load::MAX_LOADS,
     names::reason,
     status::{Outcome, OutputValue},
     step::InjectStep,
     text::cut,
 };
+use soak_analysis::load::MAX_NAMES;
 
 // Only forged records exceed these limits.
 /// Maximum length of the name of a step or a phase in a metric, in bytes.
@@ -23,7 +25,7 @@ const MAX_TEXT_BYTES: usize = 256 << 10;
 /// Values of one metric in one cycle.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Measurement {
-    /// Name of the metric: `cycle`, `phases.NAME` or `steps.NAME.outputs.OUTPUT`.
+    /// Name of the metric: `cycle`, `phases.NAME`, `steps.NAME.outputs.OUTPUT`, or one that starts with `loads.NAME`.
     pub metric: String,
     /// Values, each with the number of times that it occurred.
     pub values: Vec<(f64, u32)>,
@@ -50,7 +52,7 @@ impl Measurement {
 }
 
 impl CycleRecord {
-    /// Returns the duration of the cycle and of each phase if they succeeded, and then the outputs of the steps that ran.
+    /// Returns the duration of the cycle and of each phase if they succeeded, the outputs of the steps that ran, and the results of the loads.
     ///
     /// A duration that a suspension has delayed doesn't count. A cycle whose fault had no effect has no measurements, because the values of an
     /// unaffected system would hide those under the fault.
@@ -71,6 +73,7 @@ impl CycleRecord {
         }
         let steps = self.phases.iter().flat_map(|phase| &phase.steps);
         steps.filter(|step| step.state.has_run()).for_each(|step| all.add_outputs(step));
+        self.loads.iter().take(MAX_LOADS).for_each(|load| all.add_load(load));
         all.list
     }
 }
@@ -99,6 +102,16 @@ impl Measurements {
             self.entry(metric).upper_bounds.push(seconds);
         } else {
             self.entry(metric).values.push((seconds, 1));
+        }
+    }
+
+    fn add_load(&mut self, load: &LoadRecord) {
+        for (prefix, requests) in load.metrics().take(MAX_NAMES + 2) {
+            let (prefix, figures) = (cut(&prefix, 2 * MAX_NAME_BYTES), &requests.figures);
+            self.entry(format!("{prefix}.latency")).values.extend(requests.latency.short_values());
+            for (name, value) in [("rate", figures.rate(load.seconds)), ("failureRate", figures.failure_rate())] {
+                self.entry(format!("{prefix}.{name}")).values.extend(value.map(|value| (value, 1)));
+            }
         }
     }
 

@@ -5,6 +5,7 @@
 mod bound;
 mod from_status;
 mod index;
+mod load;
 mod measurements;
 mod monitor;
 mod provenance;
@@ -20,6 +21,7 @@ mod text_tests;
 
 pub use from_status::LogTail;
 pub use index::{Index, IndexSchema, IndexedFile};
+pub use load::{FaultImpact, Figures, LoadRecord, PointRecord, RequestsRecord};
 pub use measurements::Measurement;
 pub use monitor::{AlertRecord, BucketRecord, MonitorRecord, SeriesRecord};
 pub use provenance::{CrdVersion, ObjectState, Provenance, Snapshot, SnapshotTrigger};

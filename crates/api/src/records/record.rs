@@ -7,6 +7,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
 use super::{
+    load::LoadRecord,
     monitor::{AlertRecord, MonitorRecord},
     provenance::Snapshot,
 };
@@ -60,7 +61,7 @@ pub struct Environment {
     /// Seed for random choices. Unset if the run makes none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
-    /// Digest of the setup, the phases, the injections, the monitors and the cooldown. Only set in summaries.
+    /// Digest of the setup, the phases, the injections, the loads, the monitors and the cooldown. Only set in summaries.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub workload_digest: String,
     /// ID of each cluster, if it is known. The operator's cluster has an empty name. Only set in summaries.
@@ -309,6 +310,9 @@ pub struct CycleRecord {
     /// Samples of the monitors during the section.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub monitors: Vec<MonitorRecord>,
+    /// Results of the loads during the section.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub loads: Vec<LoadRecord>,
 }
 
 impl CycleRecord {

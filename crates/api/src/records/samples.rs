@@ -106,6 +106,7 @@ pub(super) fn section() -> SectionStatus {
         steps,
     };
     SectionStatus {
+        loads: None,
         section: SectionKind::Cycle,
         cycle: 12,
         started_at: at(-20),

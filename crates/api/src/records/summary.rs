@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
+    load::LoadRecord,
     monitor::{AlertRecord, MonitorRecord},
     provenance::{Provenance, Snapshot},
     record::{Environment, RunRef},
@@ -48,7 +49,7 @@ pub struct SuccessRate {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MetricSummary {
-    /// Name of the metric: `cycle`, `phases.NAME` or `steps.NAME.outputs.OUTPUT`.
+    /// Name of the metric: `cycle`, `phases.NAME`, `steps.NAME.outputs.OUTPUT`, or one that starts with `loads.NAME`.
     pub name: String,
     /// Number of values.
     pub count: u64,
@@ -149,6 +150,9 @@ pub struct SummaryRecord {
     /// Samples of the monitors during the whole run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub monitors: Vec<MonitorRecord>,
+    /// Results of the loads during the whole run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub loads: Vec<LoadRecord>,
     /// Versions, parameters and roles of the run.
     pub environment: Environment,
 }

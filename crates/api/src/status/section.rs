@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Outcome;
+use crate::records::LoadRecord;
 
 /// Kind of a section.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
@@ -334,6 +335,9 @@ pub struct SectionStatus {
     /// Time at which the section finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<DateTime<Utc>>,
+    /// Results of the loads. Set when the workers have reported the end of the section.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loads: Option<Vec<LoadRecord>>,
 }
 
 fn outputs_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {

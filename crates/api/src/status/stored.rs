@@ -15,9 +15,11 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::Error as _};
 
 use super::{
-    AlertState, CheckStatus, ClusterStatus, CycleCounts, PhaseStatus, RunPhase, SoakRunStatus, StepStatus, is_zero,
+    AlertState, CheckStatus, ClusterStatus, CycleCounts, LoadStatus, PhaseStatus, RunPhase, SoakRunStatus, StepStatus,
+    is_zero,
 };
 use crate::{Condition, condition::unobserved, monitor::Severity};
+use soak_analysis::load::Tally;
 
 /// Version of the checkpoint that this release writes. Increase it if an older release can't continue from a new checkpoint.
 const VERSION: u32 = 1;
@@ -110,6 +112,9 @@ struct StoredStatus {
     /// Alerts of monitors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     alerts: Option<FiringAlerts>,
+    /// Loads that have started. They are updated every five seconds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    loads: Vec<LoadProgress>,
     /// Records of cycles.
     #[serde(default, skip_serializing_if = "RecordCounts::is_empty")]
     records: RecordCounts,
@@ -187,6 +192,38 @@ struct FiringAlert {
     /// Observation that made the alert fire.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     cause: String,
+}
+
+/// Progress of a load.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+struct LoadProgress {
+    /// Name of the load or of its step.
+    name: String,
+    /// Number of workers that send requests.
+    workers: usize,
+    /// Number of requests so far, including failed ones.
+    requests: u64,
+    /// Number of failed requests so far.
+    failures: u64,
+    /// Rate, share of failed requests and 99th percentile of the last ten seconds. Unset while no worker sends requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    current: Option<String>,
+}
+
+impl From<&LoadStatus> for LoadProgress {
+    fn from(load: &LoadStatus) -> Self {
+        // The API server refuses integers of more than 63 bits.
+        let sum = |count: fn(&Tally) -> u64| {
+            load.totals.requests.values().map(count).fold(0, u64::saturating_add).min(i64::MAX.unsigned_abs())
+        };
+        Self {
+            name: load.name.clone(),
+            workers: load.active_workers(),
+            requests: sum(|tally| tally.requests),
+            failures: sum(|tally| tally.failures),
+            current: load.describe_recent(),
+        }
+    }
 }
 
 /// Number of records.
@@ -268,6 +305,7 @@ impl StoredStatus {
             role_swaps: status.role_swaps,
             clusters: status.clusters.iter().map(ClusterHealth::of).collect(),
             alerts: firing_alerts(status),
+            loads: status.loads.iter().map(Into::into).collect(),
             records: RecordCounts {
                 pending_upload: u32::try_from(status.records.pending_upload.len()).unwrap_or(u32::MAX),
             },
@@ -344,8 +382,8 @@ impl ClusterHealth {
     }
 }
 
-/// Returns the checkpoint of a state. If it is too long, provisional samples, messages of earlier attempts and details of failed pods
-/// are omitted.
+/// Returns the checkpoint of a state. If it is too long, provisional samples, messages of earlier attempts, and details of failed
+/// pods and of loads are omitted.
 fn write(status: &SoakRunStatus) -> serde_json::Result<String> {
     let text = encode(status)?;
     if text.len() <= MAX_BYTES {
@@ -361,6 +399,16 @@ fn write(status: &SoakRunStatus) -> serde_json::Result<String> {
             **pods = super::FailedPods { failures: last.into_iter().collect(), ..super::FailedPods::default() };
         }
     }
+    let text = encode(&short)?;
+    if text.len() <= MAX_BYTES {
+        return Ok(text);
+    }
+    short.loads.iter_mut().for_each(LoadStatus::drop_details);
+    short
+        .current_section
+        .iter_mut()
+        .flat_map(|section| section.loads.iter_mut().flatten())
+        .for_each(|it| it.by_name.clear());
     encode(&short)
 }
 
@@ -416,6 +464,7 @@ mod tests {
             attempt: 2,
             started_at: Some(at),
             current_section: Some(SectionStatus {
+                loads: None,
                 section: SectionKind::Cycle,
                 cycle: 3,
                 started_at: at,

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    ApplyStep, AssertStep, Conditions, CreatedObject, DeleteStep, HttpStep, InjectStep, JobStep, ListStep,
+    ApplyStep, AssertStep, Conditions, CreatedObject, DeleteStep, HttpStep, InjectStep, JobStep, ListStep, LoadStep,
     MAX_EXPRESSION_BYTES, PatchStep, PodStep, ResourceStep, ScaleStep, SleepStep, StartBehavior, StepSpec, WaitStep,
     is_false,
 };
@@ -30,11 +30,11 @@ macro_rules! declare {
             #[serde(default, skip_serializing_if = "is_false")]
             pub continue_on_failure: bool,
             /// Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the
-            /// time that a `sleep` or `inject` step needs. A `pod`, `job`, `resource` or `inject` step in the background runs until its phase ends.
+            /// time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
             pub timeout: Option<Duration>,
-            /// Maximum time for the pod of a `pod` step to start, including image pulls and init containers, and for a background step to
+            /// Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to
             /// become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
@@ -123,9 +123,9 @@ impl Action {
         each_kind!(self, step => step.runs_on_operator_cluster())
     }
 
-    /// Returns whether the engine executes the step itself, without a request.
+    /// Returns whether the engine executes the step itself, without a request. A `load` step only waits for its load.
     pub const fn is_internal(&self) -> bool {
-        matches!(self, Self::Assert(_) | Self::Sleep(_))
+        matches!(self, Self::Assert(_) | Self::Load(_) | Self::Sleep(_))
     }
 
     /// See [`StepSpec::check_constants`].

@@ -11,6 +11,7 @@ mod http;
 mod inject;
 mod job;
 mod list;
+mod load;
 mod patch;
 mod pod;
 mod resource;
@@ -34,6 +35,7 @@ pub use http::{Header, HttpStep, check_target};
 pub use inject::InjectStep;
 pub use job::JobStep;
 pub use list::ListStep;
+pub use load::LoadStep;
 pub use patch::{PatchStep, PatchType};
 pub use pod::PodStep;
 pub use resource::ResourceStep;
@@ -70,9 +72,12 @@ macro_rules! step_kinds {
             list "list" List(ListStep);
             /// HTTP request that the operator sends.
             http "http" Http(HttpStep);
+            /// Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase
+            /// ends. Checks and expressions read its results as `loads.STEP`.
+            load "load" Load(LoadStep);
             /// Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`,
             /// `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also
-            /// returns `revertedAt`.
+            /// returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
             inject "inject" Inject(InjectStep);
             /// Conditions to check once.
             assert "assert" Assert(AssertStep);

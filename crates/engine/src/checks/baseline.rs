@@ -93,7 +93,7 @@ fn find_difference(kind: Difference, before: &Environment, now: &Environment) ->
             .next()
             .map(|(name, before, now)| format!("parameter {name} was `{before}` and is now `{now}`")),
         Difference::Spec => (before.workload_digest != now.workload_digest)
-            .then(|| "its setup, phases, injections, monitors or cooldown were different".into()),
+            .then(|| "its setup, phases, injections, loads, monitors or cooldown were different".into()),
         Difference::Versions => changed(&minor_versions(before), &minor_versions(now))
             .next()
             .map(|(name, before, now)| format!("{} had Kubernetes {before} and now has {now}", cluster(name))),

@@ -2,19 +2,48 @@
 
 use chrono::{DateTime, Utc};
 
-use soak_analysis::{Range, Samples, Series, Sketch};
+use soak_analysis::{
+    Range, Samples, Series, Sketch,
+    load::{Histogram, Tally},
+};
 use soak_api::{
     criteria::Statistic,
     names::reason,
     records::Measurement,
-    status::{ChecksState, Outcome, SectionStatus, StepState, StepStatus},
+    status::{ChecksState, LoadResults, Outcome, SectionStatus, StepState, StepStatus},
     step::InjectStep,
     unit::Dimension,
 };
 use soak_plan::{
     Observations,
-    plan::{CheckPlan, MetricPlan, MetricSource},
+    plan::{CheckPlan, LoadFigure, MetricPlan, MetricSource},
 };
+
+/// Samples of a check that has one for each request of a load.
+pub(super) enum Requests {
+    Outcomes(Tally),
+    Latency(Histogram),
+}
+
+impl Requests {
+    /// Returns the samples of a check in some results of a load, or `None` if the check doesn't read them.
+    pub(super) fn select(check: &CheckPlan, name: &str, results: &LoadResults) -> Option<Self> {
+        let MetricSource::Load { load, request, figure } = &check.metric.source else { return None };
+        match figure {
+            _ if load != name => None,
+            LoadFigure::Outcomes => Some(Self::Outcomes(results.select(request.as_deref()))),
+            LoadFigure::Latency => Some(Self::Latency(results.select(request.as_deref()).latency())),
+            LoadFigure::PerCycle => None,
+        }
+    }
+
+    pub(super) fn sketch(&self) -> Sketch {
+        match self {
+            Self::Outcomes(tally) => tally.outcomes().collect(),
+            Self::Latency(histogram) => histogram.short_values().collect(),
+        }
+    }
+}
 
 /// Samples of a check.
 #[derive(Default)]
@@ -129,6 +158,10 @@ fn read(
     measurements: &[Measurement],
 ) -> Option<(Sketch, Sketch)> {
     match &metric.source {
+        // The load has added these samples already.
+        MetricSource::Load { figure: LoadFigure::Outcomes | LoadFigure::Latency, .. } => {
+            return Some(Default::default());
+        }
         MetricSource::Outcomes if cycle.outcome.is_some_and(|outcome| outcome != Outcome::Inconclusive) => {
             let has_failed =
                 cycle.failure.as_ref().is_some_and(|it| it.transient || statistic == Statistic::FailureRate);

@@ -2,14 +2,18 @@
 
 use chrono::SubsecRound;
 
-use super::{collect::CheckSamples, counts_restarts, growth};
+use super::{
+    collect::{CheckSamples, Requests},
+    counts_restarts, growth,
+};
 use crate::{Context, monitor, verdict::DEFAULT_CONFIDENCE};
-use soak_analysis::{Baseline, Goal, Measurement, Range, Samples, Verdict};
+use soak_analysis::{Baseline, Goal, Measurement, Range, Samples, Verdict, load::Histogram};
 use soak_api::{
     criteria::Statistic,
     format,
     status::{CheckResult, CheckStatus, ChecksState, Evidence, Origin, Outcome, SoakRunStatus},
     step::InjectStep,
+    text,
 };
 use soak_plan::{
     Plan,
@@ -34,8 +38,13 @@ pub(super) fn evaluate(
     if let Some(period) = state.period {
         samples.add_monitor(check, context.observations, period, i64::MAX);
     }
+    let requests = status.loads.iter().find_map(|load| Requests::select(check, &load.name, &load.totals));
+    if let Some(requests) = &requests {
+        samples.values.sketch = requests.sketch();
+    }
     let evaluation = Evaluation {
         check,
+        requests,
         samples,
         state,
         status,
@@ -96,6 +105,8 @@ impl From<Measurement> for Measured {
 struct Evaluation<'a> {
     check: &'a CheckPlan,
     samples: CheckSamples,
+    /// Samples of a load, which are more precise than the sketch.
+    requests: Option<Requests>,
     state: &'a ChecksState,
     status: &'a SoakRunStatus,
     context: &'a Context<'a>,
@@ -154,7 +165,13 @@ impl Evaluation<'_> {
             Statistic::Sum => Measurement::exact(values.sum()),
             Statistic::Mean => values.mean(confidence)?,
             Statistic::P50 | Statistic::P90 | Statistic::P95 | Statistic::P99 => {
-                values.quantile(self.check.statistic.quantile()?, confidence)?
+                let q = self.check.statistic.quantile()?;
+                match &self.requests {
+                    Some(Requests::Latency(all)) => {
+                        values.quantile_from(|q| all.quantile(q), Histogram::ERROR, q, confidence)?
+                    }
+                    _ => values.quantile(q, confidence)?,
+                }
             }
             Statistic::Ratio => values.ratio(divisors, confidence)?,
             Statistic::FailureRate if self.monitor.is_some() => problems.share(confidence)?,
@@ -323,6 +340,14 @@ impl Evaluation<'_> {
                 let is_merged = metric.name.contains("/*");
                 let subject = if is_merged { "the steps never all" } else { "the step never" };
                 format!("{subject} returned this output as a number or a histogram")
+            }
+            _ if count == 0
+                && let MetricSource::Load { load, .. } = &metric.source =>
+            {
+                let requests = self.status.load(load).into_iter().flat_map(|load| &load.totals.requests);
+                let names: Vec<&str> = requests.filter(|(_, it)| it.successes() > 0).map(|(name, _)| &**name).collect();
+                let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+                format!("it has no samples (names of successful requests: {})", text::cut(&names, text::MESSAGE))
             }
             _ if count < *min_samples => format!("it has {count} of {min_samples} required samples"),
             Statistic::Ratio => "the divisor is zero".into(),

@@ -7,18 +7,20 @@ pub mod baseline;
 mod collect;
 mod evaluate;
 mod growth;
+mod thresholds;
 
 use std::collections::btree_map::Entry;
 
 use chrono::{DateTime, Utc};
 
-use super::{Context, monitor};
+use super::{Context, loads, monitor};
 use collect::CheckSamples;
 use soak_api::{
     criteria::Statistic,
     records::Measurement,
     status::{
-        CheckResult, CheckStatus, ChecksState, Evidence, Outcome, ProvisionalSamples, SectionStatus, SoakRunStatus,
+        CheckResult, CheckStatus, ChecksState, Evidence, LoadResults, Outcome, ProvisionalSamples, SectionStatus,
+        SoakRunStatus,
     },
     text,
 };
@@ -37,7 +39,7 @@ pub(super) fn add_cycle(
     status: &mut SoakRunStatus,
     context: &Context<'_>,
 ) {
-    if !plan.criteria.has_checks() {
+    if !plan.criteria.has_checks() && status.loads.iter().all(|load| load.thresholds.is_empty()) {
         return;
     }
     let mut state = status.checks.take().unwrap_or_default();
@@ -53,6 +55,7 @@ pub(super) fn add_cycle(
     state.period = Some((period.0, finished_at));
     if !plan.criteria.coverage.is_empty() {
         let scope = scope::section_scope(plan, context.run, status, cycle);
+        let scope = scope.with("loads", loads::variable(plan, status, cycle));
         let scope = scope.with("monitors", monitor::variable(plan, status, context.observations));
         for CoveragePlan { name, condition, .. } in &plan.criteria.coverage {
             let (cycles, last_error) = state.coverage.entry(name.clone()).or_default();
@@ -64,6 +67,19 @@ pub(super) fn add_cycle(
     }
     status.checks = Some(state);
     update_results(plan, status, context);
+}
+
+/// Adds the results that a load has had until a time. A cycle can take hours, so drifts and intervals need more samples than one per cycle.
+pub(super) fn add_load(plan: &Plan, name: &str, results: &LoadResults, at: i64, status: &mut SoakRunStatus) {
+    for check in &plan.criteria.checks {
+        let Some(requests) = collect::Requests::select(check, name, results) else { continue };
+        let state = status.checks.get_or_insert_default();
+        let mut samples = CheckSamples::load(check, state);
+        if let Some(mean) = requests.sketch().mean() {
+            samples.values.series.record(at, mean);
+        }
+        state.samples.insert(check.name.clone(), samples.encode());
+    }
 }
 
 /// Keeps the provisional samples of monitors that have restarted, because those monitors no longer have them.
@@ -118,10 +134,11 @@ fn counts_restarts(check: &CheckPlan) -> bool {
 
 /// Evaluates all checks, including the samples that monitors have taken since the latest cycle.
 pub(super) fn update_results(plan: &Plan, status: &mut SoakRunStatus, context: &Context<'_>) {
-    let Some(mut state) = status.checks.take() else { return };
+    let scripts = thresholds::evaluate(status);
+    let Some(mut state) = status.checks.take().or_else(|| (!scripts.is_empty()).then(Box::default)) else { return };
     let checks = plan.criteria.checks.iter().map(|check| evaluate::evaluate(plan, check, &state, status, context));
     let coverage = plan.criteria.coverage.iter().map(|it| evaluate_coverage(it, &state, status.cycles.completed));
-    state.results = checks.chain(coverage).collect();
+    state.results = checks.chain(coverage).chain(scripts).collect();
     status.checks = Some(state);
 }
 

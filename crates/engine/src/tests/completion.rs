@@ -476,6 +476,7 @@ fn next_run_attempt_waits_for_pods_of_previous_one() {
     world.run_for(HOUR);
     world.edit(json!({"rerunToken": "2"}));
     let pod = PodObservation {
+        worker: None,
         name: "slow".into(),
         uid: "slow".into(),
         key: Some(key),

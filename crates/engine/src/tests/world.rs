@@ -292,11 +292,13 @@ impl World {
             clusters: self.clusters.clone(),
             mutex: if self.mutex_requested { self.mutex.clone() } else { MutexObservation::Unknown },
             monitors: self.monitors.clone(),
+            workers: BTreeMap::new(),
             settled_notifications: self.settled_notifications.clone(),
             pods: self
                 .pods
                 .iter()
                 .map(|(name, pod)| PodObservation {
+                    worker: None,
                     name: name.clone(),
                     uid: name.clone(),
                     key: Some(pod.key.clone()),

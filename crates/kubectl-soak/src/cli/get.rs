@@ -26,7 +26,7 @@ use crate::report::format;
 use soak_api::{
     FailureInjection, SoakRun, SoakRunStatus,
     names::{label, reason},
-    status::{AlertState, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
+    status::{AlertState, LoadStatus, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
     text::printable,
 };
 use soak_net::clock;
@@ -85,7 +85,8 @@ pub async fn watch_list(cluster: &Cluster, selector: &str, all_namespaces: bool)
             if versions.insert(run.uid(), run.resource_version()) == Some(run.resource_version()) {
                 continue;
             }
-            let progress = wait::progress(&serde_json::from_value(run.data["status"].clone()).unwrap_or_default());
+            let status = serde_json::from_value(run.data["status"].clone()).unwrap_or_default();
+            let progress = wait::progress(&status) + &current_loads(&status);
             let line = format!("{}/{}: {progress}\n", run.namespace().unwrap_or_default(), run.name_any());
             if printed.insert(run.uid(), line.clone()).is_none_or(|previous| previous != line) {
                 print_streamed(&line)?;
@@ -104,7 +105,14 @@ fn resource_name(run: &Value) -> String {
     format!("soakrun.soak.dev/{}\n", run["metadata"]["name"].as_str().unwrap_or_default())
 }
 
-/// Returns a table with the columns of `kubectl get soakruns`.
+/// Returns the current figures of the loads as the end of a line.
+fn current_loads(status: &SoakRunStatus) -> String {
+    let current =
+        status.loads.iter().filter_map(|load| Some(format!("; load {}: {}", load.name, load.describe_recent()?)));
+    current.collect()
+}
+
+/// Returns a table with the columns of `kubectl get soakruns`. While a run sends a load, it also has the current figures of the first one.
 fn format_list(runs: &[Value], all_namespaces: bool, is_wide: bool, now: DateTime<Utc>) -> String {
     let columns = [
         ("NAMESPACE", "/metadata/namespace", all_namespaces),
@@ -115,6 +123,7 @@ fn format_list(runs: &[Value], all_namespaces: bool, is_wide: bool, now: DateTim
         ("FAILED", "/status/cycles/failed", true),
         ("CURRENT STEP", "/status/currentStep", true),
         ("REASON", "/status/reason", true),
+        ("LOAD", "/status/loads/0/current", runs.iter().any(|run| run.pointer("/status/loads/0/current").is_some())),
         ("SUCCESS RATE", "/status/successRate", is_wide),
         ("ALERTS", "/status/alerts/summary", is_wide),
         ("AGE", "/metadata/creationTimestamp", true),
@@ -163,7 +172,7 @@ pub async fn watch(cluster: &Cluster, name: &str) -> Result<ExitCode, CliError> 
         }
         let step =
             if status.current_step.is_empty() { String::new() } else { format!(", step {}", status.current_step) };
-        let line = format!("{}{step}\n", wait::progress(&status));
+        let line = format!("{}{step}{}\n", wait::progress(&status), current_loads(&status));
         if line != printed {
             print_streamed(&line)?;
             printed = line;
@@ -238,6 +247,7 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
             "Injections",
             injections.iter().filter(is_current).map(|injection| injection_row(injection, now)).collect(),
         ),
+        with_title("Loads", status.loads.iter().map(load_row).collect()),
         with_title("Alerts", alerts.collect()),
         with_title("Checks", checks.collect()),
     ];
@@ -396,6 +406,19 @@ fn step_row(step: &StepStatus, now: DateTime<Utc>) -> Row {
     }
 }
 
+fn load_row(load: &LoadStatus) -> Row {
+    let (total, workers) = (load.totals.total(), load.active_workers());
+    let state = match &load.activation {
+        None => "Finished",
+        Some(activation) if activation.paused_at.is_some() => "Suspended",
+        Some(_) if workers == 0 => "Waiting",
+        Some(_) => "Running",
+    };
+    let current = load.describe_recent().map(|current| format!("{current}; {workers} of {} workers; ", load.workers));
+    let details = format!("{}{} of {} requests failed", current.unwrap_or_default(), total.failures, total.requests);
+    Row { depth: 1, name: load.name.clone(), state: state.into(), time: String::new(), details }
+}
+
 fn injection_row(injection: &FailureInjection, now: DateTime<Utc>) -> Row {
     let status = injection.status.clone().unwrap_or_default();
     let is_waiting = !status.phase.is_final() && status.revert_started_at.is_none();
@@ -505,6 +528,7 @@ mod tests {
                 digest: String::new(),
             }],
             current_section: Some(SectionStatus {
+                loads: None,
                 section: SectionKind::Cycle,
                 cycle: 8,
                 started_at: at(9, 0),

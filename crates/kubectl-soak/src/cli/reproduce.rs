@@ -17,7 +17,7 @@ use soak_plan::{
 };
 
 /// Fields of a spec that affect other steps or the number of cycles.
-const OMITTED_FIELDS: [&str; 17] = [
+const OMITTED_FIELDS: [&str; 18] = [
     "cycles",
     "duration",
     "cooldown",
@@ -26,6 +26,7 @@ const OMITTED_FIELDS: [&str; 17] = [
     "cleanup",
     "phases",
     "injections",
+    "loads",
     "monitors",
     "criteria",
     "baseline",

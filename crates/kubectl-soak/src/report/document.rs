@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use soak_api::{
     criteria::Statistic,
-    records::{AlertRecord, Environment, Provenance, RunRef, SuccessRate, Verdict},
+    records::{AlertRecord, Environment, FaultImpact, LoadRecord, Provenance, RunRef, SuccessRate, Verdict},
     status::{CheckResult, CycleCounts, Outcome, SectionKind},
 };
 
@@ -75,7 +75,7 @@ pub struct DriftReport {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MetricReport {
-    /// Name of the metric: `cycle`, `phases.NAME` or `steps.NAME.outputs.OUTPUT`.
+    /// Name of the metric: `cycle`, `phases.NAME`, `steps.NAME.outputs.OUTPUT`, or one that starts with `loads.NAME`.
     pub name: String,
     /// Unit of the values, such as `s`, `ms`, `B` for bytes, `MiB` or `percent`. Empty for plain numbers.
     pub unit: String,
@@ -99,6 +99,33 @@ pub struct MetricReport {
     pub outliers: Vec<u32>,
     /// Drift over the run.
     pub drift: DriftReport,
+}
+
+/// Results of a load over the whole run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct LoadReport {
+    /// Results of all requests, without the timeline.
+    pub results: LoadRecord,
+    /// Effects of the faults in the stored records. The fault with the most failed requests comes first.
+    pub faults: Vec<FaultReport>,
+}
+
+/// Effect of one fault on a load, over all of its injections.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FaultReport {
+    /// Number of injections under this load.
+    pub injections: u32,
+    /// Number of injections that made requests fail.
+    pub injections_with_failures: u32,
+    /// Total number of failed requests.
+    pub failed_requests: u64,
+    /// Longest time from an injection to its last failed request.
+    pub longest_failing_seconds: f64,
+    /// Injection with the most failed requests, or with the highest latency.
+    pub worst: FaultImpact,
+    /// Cycle of this injection.
+    pub worst_cycle: u32,
 }
 
 /// Result of the comparison of a metric with the baseline.
@@ -383,6 +410,9 @@ pub struct Report {
     /// Latest alerts of the monitors, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alerts: Vec<AlertRecord>,
+    /// Results of the loads.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub loads: Vec<LoadReport>,
     /// Names of the monitors that had no sample in the whole run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub monitors_without_samples: Vec<String>,

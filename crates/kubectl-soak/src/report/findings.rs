@@ -3,6 +3,7 @@
 use super::{
     document::{BaselineReport, ChangeVerdict, MonitorReport, Report},
     format::{self, has_changed},
+    loads,
 };
 use soak_api::criteria::Statistic;
 
@@ -14,6 +15,7 @@ pub(super) fn findings(report: &Report) -> Vec<String> {
     let (causes, drifts): (Vec<_>, Vec<_>) = drifts(report).partition(|(metric, _)| report.has_failed(metric));
     let sentences = |all: Vec<(String, String)>| all.into_iter().map(|(_, sentence)| sentence).take(2 * MAX_FINDINGS);
     let mut found: Vec<String> = sentences(causes).chain(format::missing_faults(report).take(MAX_FINDINGS)).collect();
+    found.extend(loads::findings(report).into_iter().take(MAX_FINDINGS));
     found.extend(report.monitors_without_samples.iter().take(MAX_FINDINGS).map(|name| {
         format!("Warning: the monitor {name} had no sample. If you expected some, check its query or selector.")
     }));

@@ -9,7 +9,7 @@ use super::{
     ReportError,
     document::{ChangeVerdict, ComparisonReport, Estimate, FailureGroup, MetricReport, Report},
     findings::findings,
-    format, monitors, plots,
+    format, loads, monitors, plots,
     records::RunRecords,
     series::{Series, series},
     svg::escape,
@@ -46,7 +46,7 @@ pub(super) fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRec
     let rows = timeline::select_cycles(run);
     let over_time = metric_plots(report, &all, &before);
     let samples = run.summary.as_ref().map_or(&[][..], |summary| &summary.monitors);
-    let durations: Vec<&Series> = all.iter().filter(|series| !series.name.starts_with("steps.")).collect();
+    let durations: Vec<&Series> = all.iter().filter(|series| series.is_own_duration()).collect();
     let page = environment.get_template("report.html")?.render(context! {
         style => Value::from_safe_string(include_str!("report.css").to_owned()),
         report => Value::from(Serde(report)),
@@ -60,6 +60,7 @@ pub(super) fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRec
         phases => Value::from_safe_string(timeline::draw_phases(&rows, &names, &marks)),
         strip_legend => timeline_legend(run, &marks),
         legend => phase_legend(&names, &rows),
+        loads => loads::sections(report, run, &marks, &names),
         rows_shown => rows.len(),
         boxes => Value::from_safe_string(plots::draw_boxes(&durations, &before)),
         drawn => over_time.plots,

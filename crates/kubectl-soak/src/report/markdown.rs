@@ -5,7 +5,7 @@ use std::fmt::Write;
 use super::{
     document::{ComparisonReport, FailureGroup, MetricReport, Report},
     findings::findings,
-    format,
+    format, loads,
 };
 use soak_api::status::{CheckStatus, RunPhase};
 
@@ -34,6 +34,7 @@ pub(super) fn render(report: &Report) -> String {
     }
     add_checks(&mut out, report);
     add_counts(&mut out, report);
+    add_loads(&mut out, report);
     add_comparison(&mut out, report);
     add_failures(&mut out, "Failures", &report.failures);
     add_failures(&mut out, "Causes of inconclusive outcomes", &report.inconclusive_failures);
@@ -87,6 +88,24 @@ fn add_counts(out: &mut String, report: &Report) {
             ),
         );
     }
+}
+
+fn add_loads(out: &mut String, report: &Report) {
+    if !report.loads.is_empty() {
+        let alignments = "| ---: ".repeat(loads::COLUMNS.len() - 1);
+        add_line(
+            out,
+            format_args!("\n### Load\n\n| load | {} |\n| --- {alignments}| --- |", loads::COLUMNS.join(" | ")),
+        );
+    }
+    let rows =
+        report.loads.iter().flat_map(|it| loads::rows(&it.results).into_iter().map(|row| (&it.results.name, row)));
+    let rows: Vec<_> = rows.collect();
+    for (load, (name, cells)) in rows.iter().take(MAX_ROWS) {
+        let cells: Vec<String> = cells.iter().map(|cell| escape(cell)).collect();
+        add_line(out, format_args!("| {}: {} | {} |", escape(load), escape(name), cells.join(" | ")));
+    }
+    add_hidden_rows(out, rows.len(), MAX_ROWS);
 }
 
 fn add_comparison(out: &mut String, report: &Report) {

@@ -11,6 +11,8 @@ mod findings;
 pub mod format;
 mod html;
 mod junit;
+mod load_plots;
+mod loads;
 mod markdown;
 mod monitors;
 mod plots;
@@ -26,10 +28,11 @@ mod samples;
 #[cfg(test)]
 mod tests;
 
-use soak_analysis::success_interval;
+use soak_analysis::{load::MAX_THRESHOLDS, success_interval};
 use soak_api::{
     criteria::{MAX_CHECKS, MAX_COVERAGE},
-    records::{SuccessRate, SummaryRecord, Verdict},
+    load::MAX_LOADS,
+    records::{LoadRecord, SuccessRate, SummaryRecord, Verdict},
     status::{CycleCounts, RunPhase, SoakRunStatus},
 };
 
@@ -79,7 +82,7 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
             .summary
             .iter()
             .flat_map(|summary| &summary.checks)
-            .take(MAX_CHECKS + MAX_COVERAGE)
+            .take(MAX_CHECKS + MAX_COVERAGE + MAX_LOADS * MAX_THRESHOLDS)
             .cloned()
             .collect(),
         significance,
@@ -94,6 +97,7 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
         baseline: baseline
             .map(|records| statistics::compare_with_baseline(run, &cycles, &all, records, &before, significance)),
         alerts: run.summary.iter().flat_map(|summary| summary.alerts.clone()).collect(),
+        loads: loads::describe(run),
         monitors_without_samples: monitors::without_samples(samples),
         monitors: monitors::describe_monitors(samples, significance),
         usage: monitors::describe_usage(samples, significance),
@@ -138,6 +142,7 @@ pub fn partial_summary(run: &RunRecords, status: &SoakRunStatus) -> SummaryRecor
         finished_at: status.finished_at,
         success_rate: calculate_rate(&cycles),
         checks: status.check_results().to_vec(),
+        loads: status.loads.iter().map(LoadRecord::for_summary).collect(),
         cycles,
         environment: statistics::environment(run),
         ..SummaryRecord::default()

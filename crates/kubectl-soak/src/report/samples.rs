@@ -140,6 +140,7 @@ fn section_record(
         now += seconds;
     }
     CycleRecord {
+        loads: Vec::new(),
         schema: CycleSchema::V1,
         run: run.clone(),
         section,

@@ -66,6 +66,20 @@ impl Series {
         runs.map(|run| rest.split_off(..run.len()).unwrap_or_default()).collect()
     }
 
+    /// Returns whether the metric is the duration of the cycle or of a phase.
+    pub fn is_own_duration(&self) -> bool {
+        self.name == "cycle" || self.name.starts_with("phases.")
+    }
+
+    /// Sorts the distribution, and joins equal values. The latencies of a load have the same few hundred values in each cycle.
+    fn compact(&mut self) {
+        self.distribution.sort_unstable_by(|one, other| one.0.total_cmp(&other.0));
+        self.distribution.dedup_by(|(value, count), (kept, total)| {
+            let sum = total.checked_add(*count).filter(|_| value.to_bits() == kept.to_bits());
+            sum.map(|sum| *total = sum).is_some()
+        });
+    }
+
     pub fn unit(&self) -> &'static str {
         unit(&self.name)
     }
@@ -75,7 +89,7 @@ impl Series {
 pub(super) fn unit(metric: &str) -> &'static str {
     match metric.split('.').next() {
         Some("cycle" | "phases") => "s",
-        Some("steps") => Unit::from_name(metric).symbol(),
+        Some("steps" | "loads") => Unit::from_name(metric).symbol(),
         _ => "",
     }
 }
@@ -96,12 +110,13 @@ pub fn series(cycles: &[CycleRecord]) -> Vec<Series> {
             series.hours.push(hours);
             series.values.push(mean);
             series.distribution.extend(measurement.values);
+            if series.cycles.len().is_multiple_of(256) {
+                series.compact();
+            }
         }
     }
-    for series in &mut all {
-        series.distribution.sort_unstable_by(|one, other| one.0.total_cmp(&other.0));
-    }
-    all.sort_by_key(|series| (series.name != "cycle", series.name.starts_with("steps.")));
+    all.iter_mut().for_each(Series::compact);
+    all.sort_by_key(|series| (series.name != "cycle", !series.is_own_duration()));
     all
 }
 

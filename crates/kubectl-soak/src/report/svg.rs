@@ -49,6 +49,22 @@ impl Svg {
         }
     }
 
+    /// Adds a line through points. It has a gap at each `None`.
+    pub(super) fn curve(&mut self, class: &str, points: impl IntoIterator<Item = Option<(f64, f64)>>) {
+        let (mut path, mut is_drawing) = (String::new(), false);
+        for point in points {
+            let _ = match point {
+                Some((x, y)) if is_drawing => write!(path, "L{x:.1} {y:.1}"),
+                Some((x, y)) => write!(path, "M{x:.1} {y:.1}h0"),
+                None => Ok(()),
+            };
+            is_drawing = point.is_some();
+        }
+        if !path.is_empty() {
+            self.push(format_args!(r#"<path class="{class}" d="{path}"/>"#));
+        }
+    }
+
     fn push(&mut self, text: std::fmt::Arguments<'_>) {
         // Writing to a string can't fail.
         let _ = self.body.write_fmt(text);

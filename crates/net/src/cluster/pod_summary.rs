@@ -126,6 +126,8 @@ pub struct PodSummary {
     pub run: RunRef,
     /// Step attempt that the pod executes, according to its labels.
     pub step_attempt: Option<StepAttemptKey>,
+    /// Run attempt and number of a worker of a load, according to its labels.
+    pub worker: Option<(u32, u32)>,
     /// Node to which the pod is assigned.
     pub node: Option<String>,
     /// `Pending`, `Running`, `Succeeded`, `Failed` or `Unknown`.
@@ -371,6 +373,7 @@ impl PodSummary {
         Some(Self {
             name: metadata.name?,
             step_attempt: parse_step_attempt(&labels, &annotations),
+            worker: parse_worker(&labels),
             namespace: run.namespace.clone(),
             run,
             uid: metadata.uid?,
@@ -437,6 +440,10 @@ impl PodSummary {
 }
 
 type Map = std::collections::BTreeMap<String, String>;
+
+fn parse_worker(labels: &Map) -> Option<(u32, u32)> {
+    Some((labels.get(label::RUN_ATTEMPT)?.parse().ok()?, labels.get(label::WORKER)?.parse().ok()?))
+}
 
 /// Reads the step attempt from the labels of a pod. The path of the step is in an annotation, because labels allow neither slashes nor
 /// more than 63 characters.

@@ -11,10 +11,25 @@ use soak_api::{
 };
 
 /// Variables that map names to entries, each with the fields of an entry.
-const ENTRY_FIELDS: [(&str, &[&str]); 4] = [
+const ENTRY_FIELDS: [(&str, &[&str]); 5] = [
     ("steps", &["outputs", "state", "attempt", "reason", "exitCode"]),
     ("phases", &["outcome", "attempt", "durationMilliseconds"]),
     ("monitors", &["samples", "minimum", "mean", "maximum", "alerts"]),
+    (
+        "loads",
+        &[
+            "requests",
+            "failures",
+            "failureRate",
+            "rate",
+            "dropped",
+            "p50Seconds",
+            "p95Seconds",
+            "p99Seconds",
+            "maxSeconds",
+            "byName",
+        ],
+    ),
     ("clusters", &["reachable", "version"]),
 ];
 

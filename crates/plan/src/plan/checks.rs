@@ -1,9 +1,11 @@
 //! Parsed checks.
 
+use std::sync::Arc;
+
 use chrono::NaiveDate;
 use serde_json::Value;
 
-use super::{PhasePlan, PlanError, thresholds::Scale};
+use super::{LoadPlan, PhasePlan, PlanError, thresholds::Scale};
 use crate::monitor::{MonitorPlan, RESOURCES, Source};
 use soak_analysis::Range;
 use soak_api::{
@@ -36,6 +38,23 @@ pub enum MetricSource {
         monitor: String,
         resource: String,
     },
+    /// Requests of a load: those with one name, or all.
+    Load {
+        load: String,
+        request: Option<String>,
+        figure: LoadFigure,
+    },
+}
+
+/// Part of the results of a load that a check reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoadFigure {
+    /// One sample per request, which is 1 if it has failed.
+    Outcomes,
+    /// One sample per request, in seconds.
+    Latency,
+    /// One sample per cycle, such as its rate.
+    PerCycle,
 }
 
 impl MetricSource {
@@ -114,6 +133,7 @@ pub struct CheckPlan {
 #[derive(Clone, Copy)]
 pub(super) struct Metrics<'a> {
     pub(super) phases: &'a [PhasePlan],
+    pub(super) loads: &'a [Arc<LoadPlan>],
     pub(super) monitors: &'a [MonitorPlan],
 }
 
@@ -186,6 +206,9 @@ impl Metrics<'_> {
         let output = split_output(name);
         let monitor = |name| find_named("monitor", name, self.monitors.iter(), |it| &it.name);
         let (source, fixed_unit) = match (&parts[..], output) {
+            (["loads", _, ..], _) => {
+                self.find_load(&name["loads.".len()..]).map(|it| (it, Some(Unit::from_name(name))))?
+            }
             (["cycles"], _) => (MetricSource::Outcomes, Some(Unit::Number)),
             (["cycle"], _) => (MetricSource::Cycle, Some(Unit::Seconds)),
             (&["phases", phase], _) => {
@@ -216,22 +239,52 @@ impl Metrics<'_> {
                 (MetricSource::Usage { monitor: name.into(), resource: resource.into() }, Some(unit))
             }
             _ => {
-                return Err(
-                    "must be cycle, cycles, phases.NAME, phases.*, steps.NAME.outputs.OUTPUT, monitors.NAME or \
-                            monitors.NAME.RESOURCE"
-                        .into(),
-                );
+                return Err("must be cycle, cycles, phases.NAME, phases.*, steps.NAME.outputs.OUTPUT, loads.NAME, \
+                            loads.NAME.latency, monitors.NAME or monitors.NAME.RESOURCE"
+                    .into());
             }
         };
         let unit = fixed_unit.unwrap_or_else(|| Unit::from_name(name));
         Ok(MetricPlan { name: name.into(), source, unit, has_fixed_unit: fixed_unit.is_some() })
     }
 
+    /// Returns the source of a metric that starts with `loads.`, given the rest of its name.
+    fn find_load(self, name: &str) -> Result<MetricSource, String> {
+        let (subject, figure) = match name.rsplit_once('.') {
+            Some((subject, "latency")) => (subject, LoadFigure::Latency),
+            Some((subject, "rate" | "failureRate")) => (subject, LoadFigure::PerCycle),
+            _ => (name, LoadFigure::Outcomes),
+        };
+        let (load, request) = match subject.split_once('.') {
+            None => (subject, None),
+            Some((load, rest)) => {
+                let problem = || {
+                    format!(
+                        "must be loads.{load} or loads.{load}.requests.NAME, or end in .latency, .rate or .failureRate"
+                    )
+                };
+                (load, Some(rest.strip_prefix("requests.").ok_or_else(problem)?))
+            }
+        };
+        // Only a script knows the names of its requests.
+        if let (Some(http), Some(request)) =
+            (&find_named("load", load, self.loads.iter(), |it| &it.name)?.spec.http, request)
+        {
+            find_named("request", request, http.requests.iter(), |it| &it.name)?;
+        }
+        Ok(MetricSource::Load { load: load.into(), request: request.map(Into::into), figure })
+    }
+
     /// Returns why a check of response times could not fail, even if the server never responds.
     fn explain_unreachable_max(self, source: &MetricSource, statistic: Statistic, max: f64) -> Option<String> {
+        let is_limited = statistic.quantile().is_some() || [Statistic::Max, Statistic::Mean].contains(&statistic);
+        if let MetricSource::Load { load, figure: LoadFigure::Latency, .. } = source {
+            let timeout = self.loads.iter().find(|it| it.name == *load)?.request_timeout()?;
+            return (is_limited && max.is_finite() && max >= timeout.as_std().as_secs_f64())
+                .then(|| format!("must be below {timeout}, the http.timeout of load {load}"));
+        }
         let monitor = self.monitors.iter().find(|monitor| Some(&*monitor.name) == source.monitor())?;
-        let is_duration = matches!(monitor, MonitorPlan { source: Source::Http(_), value: None, .. })
-            && (statistic.quantile().is_some() || [Statistic::Max, Statistic::Mean].contains(&statistic));
+        let is_duration = is_limited && matches!(monitor, MonitorPlan { source: Source::Http(_), value: None, .. });
         let timeout = monitor.request_timeout().as_secs_f64() * 1_000.0;
         (is_duration && max.is_finite() && max >= timeout).then(|| {
             format!(
@@ -246,12 +299,19 @@ impl Metrics<'_> {
         use Statistic::{FailureRate, Ratio, TransientFailureRate};
         let has_alerts = |name: &str| self.monitors.iter().any(|it| it.name == name && it.rules.len() > 1);
         match (source, statistic) {
-            (MetricSource::Outcomes, FailureRate | TransientFailureRate) => None,
+            (MetricSource::Outcomes, FailureRate | TransientFailureRate)
+            | (MetricSource::Load { figure: LoadFigure::Outcomes, .. }, FailureRate) => None,
             (MetricSource::Outcomes, _) => Some(
                 "must be FailureRate or TransientFailureRate for the metric cycles; the metric cycle has their durations",
             ),
+            (MetricSource::Load { figure: LoadFigure::Outcomes, .. }, _) => Some(
+                "must be FailureRate for the requests of a load; add .latency or .rate to the metric for other statistics",
+            ),
+            (MetricSource::Load { figure: LoadFigure::Latency, .. }, Ratio) => {
+                Some("Ratio requires outputs or durations")
+            }
             (MetricSource::Monitor(name), FailureRate) if has_alerts(name) => None,
-            (_, FailureRate) => Some("FailureRate requires the metric cycles or a monitor with alerts"),
+            (_, FailureRate) => Some("FailureRate requires the metric cycles, loads.NAME or a monitor with alerts"),
             (_, TransientFailureRate) => Some("TransientFailureRate requires the metric cycles"),
             (_, Ratio) if source.monitor().is_some() => Some("Ratio requires outputs or durations"),
             (MetricSource::Usage { .. }, _) if statistic.quantile().is_some() => {

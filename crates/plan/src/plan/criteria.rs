@@ -1,10 +1,12 @@
 //! Parsed success criteria.
 
+use std::sync::Arc;
+
 use super::{
-    CheckPlan, MetricSource, PhasePlan, PlanError, StepPlan,
+    CheckPlan, LoadPlan, MetricSource, PhasePlan, PlanError, StepPlan,
     checks::Metrics,
     parse_fraction,
-    references::{KnownNames, check_unique},
+    references::{KnownNames, RESULTS, check_unique},
 };
 use crate::{
     expr::Condition,
@@ -58,10 +60,11 @@ impl CriteriaPlan {
         spec: &SoakRunSpec,
         coverage: Vec<CoveragePlan>,
         phases: &[PhasePlan],
+        loads: &[Arc<LoadPlan>],
         monitors: &mut [MonitorPlan],
     ) -> Result<Self, PlanError> {
         let Criteria { min_success_rate, confidence, early_stop, checks: _, coverage: _, baseline } = &spec.criteria;
-        let checks = parse_checks(&spec.criteria, Metrics { phases, monitors })?;
+        let checks = parse_checks(&spec.criteria, Metrics { phases, loads, monitors })?;
         check_baseline(spec)?;
         let mut unchecked_queries = 0;
         for monitor in monitors {
@@ -144,7 +147,7 @@ pub(super) fn parse_coverage(
     phases.iter().flat_map(|phase| &phase.steps).for_each(|step| names.add_step(&step.path));
     let parse = |(index, Coverage { name, expression, min_cycles }): (usize, &Coverage)| {
         let path = format!("spec.criteria.coverage[{index}].expression");
-        let condition = names.parse_condition(expression, &names.variables(&["monitors"]), &path)?;
+        let condition = names.parse_condition(expression, &names.variables(&RESULTS), &path)?;
         Ok(CoveragePlan { name: name.clone(), condition, min_cycles: min_cycles.unwrap_or(1) })
     };
     criteria.coverage.iter().enumerate().map(parse).collect()

@@ -28,6 +28,9 @@ const MAX_PARAMETERS: usize = 64;
 /// has a copy of all values.
 const MAX_PARAMETER_BYTES: usize = 256 << 10;
 
+/// Variables with measurements. Only the conditions that the engine evaluates can read them.
+pub(super) const RESULTS: [&str; 2] = ["monitors", "loads"];
+
 /// Fields of the variable `response`.
 pub(crate) const RESPONSE_FIELDS: (&str, &[&str]) =
     ("response", &["status", "headers", "body", "json", "durationMilliseconds", "error"]);
@@ -64,6 +67,8 @@ pub(super) struct KnownNames<'a> {
     /// Unset for templates, because their runs can define clusters and monitors.
     clusters: Option<&'a ClusterPlans>,
     monitors: Option<&'a [Monitor]>,
+    /// Names of all loads and `load` steps.
+    loads: BTreeSet<String>,
     pub(super) rules: FailureRules,
     steps: BTreeSet<String>,
     phases: BTreeSet<String>,
@@ -90,6 +95,7 @@ impl<'a> KnownNames<'a> {
             parameters,
             clusters,
             monitors,
+            loads: super::loads::names(spec),
             rules: FailureRules::default(),
             steps,
             phases,
@@ -193,11 +199,11 @@ impl<'a> KnownNames<'a> {
 
     /// Parses a condition that decides whether a step or phase runs.
     pub(super) fn parse_when(&self, source: &str, path: &str) -> Result<Condition, PlanError> {
-        self.parse_condition(source, &self.variables(&["monitors"]), &format!("{path}.when"))
+        self.parse_condition(source, &self.variables(&RESULTS), &format!("{path}.when"))
     }
 
     pub(super) fn parse_assertion(&self, assertion: &Assertion, path: &str) -> Result<AssertionPlan, PlanError> {
-        let variables = self.variables(&["monitors"]);
+        let variables = self.variables(&RESULTS);
         let condition = self.parse_condition(&assertion.expression, &variables, &format!("{path}.expression"))?;
         let parse_message = |text: &String| {
             let path = format!("{path}.message");
@@ -260,6 +266,7 @@ impl<'a> KnownNames<'a> {
                     let is_known = |monitors: &[Monitor]| monitors.iter().any(|monitor| monitor.name == field);
                     (self.monitors.is_none_or(is_known), "no such monitor in spec.monitors")
                 }
+                ("loads", Some(_)) => (self.loads.contains(field), "no such load or load step"),
                 ("steps", _) => (self.has_step(field), "no such step runs before this one"),
                 ("phases", _) => (self.phases.contains(field), "no such phase runs before this one"),
                 _ => continue,
@@ -271,6 +278,7 @@ impl<'a> KnownNames<'a> {
                     "roles" => clusters.flat_map(|it| it.roles.keys()).map(String::as_str).collect(),
                     "clusters" => clusters.flat_map(|it| &it.items).map(|cluster| cluster.name.as_str()).collect(),
                     "monitors" => self.monitors.into_iter().flatten().map(|it| it.name.as_str()).collect(),
+                    "loads" => self.loads.iter().map(String::as_str).collect(),
                     "steps" => self.steps.iter().map(String::as_str).collect(),
                     _ => self.phases.iter().map(String::as_str).collect(),
                 };

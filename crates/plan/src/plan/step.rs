@@ -1,6 +1,6 @@
 //! Parsed steps.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, sync::Arc};
 
 use super::{
     super::{
@@ -8,7 +8,7 @@ use super::{
         expr::{Condition, Expression, Scope, Template, check_json},
         injection::draw,
     },
-    PlanError, RetryPlan, StepGroup,
+    LoadPlan, PlanError, RetryPlan, StepGroup,
     for_each::{Item, StepItem},
     parse_retry,
     references::{KnownNames, check_unique},
@@ -71,6 +71,8 @@ pub struct StepPlan {
     /// Timing of an injection. Unset for steps of the sequence.
     pub timing: Option<InjectionTiming>,
     pub action: Action,
+    /// Load of a `load` step.
+    pub load: Option<Arc<LoadPlan>>,
     /// Maximum duration of an attempt.
     pub timeout: Duration,
     pub(super) has_default_timeout: bool,
@@ -92,6 +94,11 @@ impl StepPlan {
     /// Returns whether an exit code of the step's container means success.
     pub fn accepts(&self, exit_code: i32) -> bool {
         exit_code == 0 || matches!(&self.action, Action::Pod(pod) if pod.accepted_exit_codes.contains(&exit_code))
+    }
+
+    /// Returns the duration of a `load` step, if its spec determines it.
+    pub fn load_duration(&self) -> Option<Duration> {
+        self.load.as_ref()?.duration
     }
 
     /// Returns how long the step waits for an unreachable cluster. A long duration is no reason to wait longer.
@@ -140,6 +147,9 @@ pub(super) fn parse_steps(
             let field = format!("{path}.forEach");
             if !parallel.is_empty() {
                 return Err(PlanError::new(field, "a parallel group can't have this field"));
+            }
+            if body.load.is_some() {
+                return Err(PlanError::new(field, "a load step can't have this field; use several requests or steps"));
             }
             let items = names.items(for_each, &field)?;
             names.has_item = true;
@@ -252,10 +262,13 @@ pub(super) fn parse_step(
     }
     let constants = action.check_constants();
     constants.map_err(|(name, problem)| PlanError::new(format!("{field}.{kind}.{name}"), problem))?;
-    if let (Action::Sleep(sleep), Some(timeout)) = (&action, body.timeout)
-        && timeout < sleep.duration
+    let parse_load = |step| LoadPlan::parse(&path, step, background, &format!("{field}.load"), names.is_template());
+    let load = body.load.as_deref().map(parse_load).transpose()?.map(Arc::new);
+    let duration = body.sleep.as_ref().map(|sleep| sleep.duration).or(load.as_ref().and_then(|load| load.duration));
+    if let Some((duration, timeout)) = duration.zip(body.timeout).filter(|_| load.is_none() || !names.is_template())
+        && timeout < duration
     {
-        let problem = format!("must not be shorter than the duration of the step, which is {}", sleep.duration);
+        let problem = format!("must not be shorter than the duration of the step, which is {duration}");
         return Err(PlanError::new(format!("{field}.timeout"), problem));
     }
     let templates = action.templates();
@@ -315,6 +328,7 @@ pub(super) fn parse_step(
         timeout: body.timeout.unwrap_or(DEFAULT_TIMEOUT),
         has_default_timeout: body.timeout.is_none(),
         action,
+        load,
         pending_timeout: body.pending_timeout.unwrap_or(DEFAULT_PENDING_TIMEOUT),
         retry: body.retry.as_deref().map(|retry| parse_retry(retry, &format!("{field}.retry"), names)).transpose()?,
         success_condition: success,

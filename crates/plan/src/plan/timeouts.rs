@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::PhasePlan;
+use super::{PhasePlan, StepPlan};
 use soak_api::{
     Duration,
     step::{Action, StartBehavior},
@@ -27,6 +27,9 @@ pub(super) fn extend_defaults(phases: &mut [PhasePlan], section: Duration) {
                         until_phase_ends
                     }
                     Action::Inject(inject) => injection_duration(&inject.template).unwrap_or(until_phase_ends),
+                    Action::Load(_) => {
+                        step.load_duration().map_or(until_phase_ends, |duration| sum([duration, DEFAULT_TIMEOUT]))
+                    }
                     Action::Sleep(sleep) => sleep.duration,
                     _ => continue,
                 };
@@ -34,6 +37,11 @@ pub(super) fn extend_defaults(phases: &mut [PhasePlan], section: Duration) {
             }
         }
     }
+}
+
+/// Returns the default timeout of a section, plus the durations of its `load` steps.
+pub(super) fn with_loads<'a>(default: Duration, phases: impl IntoIterator<Item = &'a PhasePlan>) -> Duration {
+    sum(phases.into_iter().flat_map(|phase| &phase.steps).filter_map(StepPlan::load_duration).chain([default]))
 }
 
 /// Returns the longest time that an injection can take, or `None` if one of its durations is an expression.

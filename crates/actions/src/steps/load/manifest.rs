@@ -1,0 +1,223 @@
+//! Pod of a worker. The defaults meet the restricted Pod Security Standard and a quota.
+
+use chrono::TimeDelta;
+use serde_json::{Value, json};
+
+use super::{
+    super::{
+        context::{RunIdentity, StepSettings, label_value, run_labels},
+        manifest::coerce_to_string,
+        pod_manifest::{self, FILES_PATH, MAX_FILES_BYTES, PodParts},
+    },
+    config::{Inputs, PROGRAM_DIRECTORY, SCRIPT_DIRECTORY},
+};
+use crate::helper::PROGRAM;
+use soak_api::{
+    load::{LoadSpec, Script},
+    names::{label, reason},
+    step::{Action, LoadStep},
+};
+use soak_load::config::Config;
+use soak_net::clock;
+use soak_plan::{
+    StepResult,
+    expr::{Scope, render_json},
+    names::worker_name,
+    plan::{LoadPlan, StepPlan},
+};
+
+/// File with the time at which a worker stops. The kubelet updates it when its annotation changes.
+pub(super) const DEADLINE_FILE: &str = "deadline";
+/// Time for which a worker continues without the operator.
+const LEASE: TimeDelta = TimeDelta::hours(4);
+/// `activeDeadlineSeconds` of the pod. This field can only be lowered, so it stops a worker, but can't be its lease.
+const NO_DEADLINE: u64 = 10 * 365 * 24 * 3_600;
+/// User of a script. The kubelet refuses an image with the user root or with a user name, such as that of Locust.
+const SCRIPT_USER: u32 = 65_532;
+
+/// Part of a load that a new worker gets.
+#[derive(Clone, Debug, Default)]
+pub struct Assignment {
+    pub run_attempt: u32,
+    /// Number among all workers of the run attempt.
+    pub number: u32,
+    /// Index among the workers of the load.
+    pub index: u32,
+    /// Start of the load, if another worker has started it.
+    pub origin: Option<i64>,
+    /// Whether the load has worked before.
+    pub has_worked: bool,
+    /// Request names that checks read.
+    pub names: Vec<String>,
+}
+
+/// Returns the content of [`DEADLINE_FILE`] for a lease that starts now.
+pub(super) fn new_deadline() -> String {
+    (clock::now() + LEASE).timestamp().to_string()
+}
+
+/// Builds the pod of a worker for a step that has a load.
+///
+/// # Errors
+///
+/// Returns a failure that names the invalid field.
+pub fn worker_manifest(
+    run: &RunIdentity,
+    step: &StepPlan,
+    scope: &Scope,
+    settings: &StepSettings,
+    assignment: &Assignment,
+) -> Result<Value, StepResult> {
+    let (Some(plan), Action::Load(fields)) = (&step.load, &step.action) else {
+        return Err(StepResult::failed(reason::INVALID, format!("{}: must be a load", step.field)));
+    };
+    let invalid = |problem: String| StepResult::failed(reason::INVALID, format!("{}.{problem}", plan.field));
+    if let Some(limit) = settings.max_workers.filter(|limit| plan.workers > *limit) {
+        return Err(invalid(format!(
+            "workers: must be at most {limit}; the administrator can change this with --load-max-workers"
+        )));
+    }
+    let image = settings.helper_image.as_deref().ok_or_else(|| {
+        invalid("workers: require the operator's image; the administrator can set it with --helper-image".into())
+    })?;
+    let spec = evaluate(plan, fields, &step.action.templates(), scope)?;
+    let mut inputs = Inputs::default();
+    let config = Config {
+        worker: assignment.index,
+        workers: plan.workers,
+        origin: assignment.origin,
+        duration: plan.duration.map(soak_api::Duration::as_std),
+        repeats: plan.repeats,
+        has_worked: assignment.has_worked,
+        names: assignment.names.clone(),
+        deadline_file: Some(format!("{FILES_PATH}/{DEADLINE_FILE}").into()),
+        generator: inputs.generator(plan, &spec).map_err(invalid)?,
+    };
+    let Inputs { env, mut files } = inputs;
+    files.extend([("config.json".into(), json!(config).to_string()), (DEADLINE_FILE.into(), new_deadline())]);
+    if files.iter().map(|(name, text)| name.len() + text.len()).sum::<usize>() > MAX_FILES_BYTES {
+        return Err(invalid(format!(
+            "{}: must have at most {MAX_FILES_BYTES} bytes; put a larger script into a ConfigMap",
+            spec.generator()
+        )));
+    }
+    let mut labels = run_labels(run);
+    labels.extend([
+        (label::RUN_ATTEMPT, assignment.run_attempt.to_string()),
+        (label::LOAD, label_value(&plan.name.replace('/', "."))),
+    ]);
+    let selector: serde_json::Map<_, _> = labels.iter().map(|(key, value)| ((*key).to_owned(), json!(value))).collect();
+    labels.push((label::WORKER, assignment.number.to_string()));
+    let mut template = default_template(&spec, image, &selector.into());
+    if let Some(custom) = spec.template.clone() {
+        template = pod_manifest::merge_template(template, custom).map_err(invalid)?;
+    }
+    let parts = PodParts {
+        name: worker_name(&run.name, &run.uid, assignment.run_attempt, &plan.name, assignment.number),
+        namespace: &run.namespace,
+        owner: Some(run.owner_reference()),
+        service_account: Some(&run.service_account),
+        labels,
+        annotations: vec![(label::CREATED_BY, run.uid.clone())],
+        env: vec![
+            ("SOAK_RUN", run.name.clone()),
+            ("SOAK_RUN_UID", run.uid.clone()),
+            ("SOAK_WORKER", assignment.index.to_string()),
+            ("SOAK_WORKERS", plan.workers.to_string()),
+        ],
+        deadline_seconds: NO_DEADLINE,
+        helper_image: None,
+    };
+    pod_manifest::build(json!({"env": ([env, spec.env].concat()), "files": files, "template": template}), parts)
+        .map_err(invalid)
+}
+
+/// Returns the fields of a load with their expressions evaluated.
+fn evaluate(plan: &LoadPlan, fields: &LoadStep, templates: &Value, scope: &Scope) -> Result<LoadSpec, StepResult> {
+    let rendered = render_json(templates, scope);
+    let mut rendered =
+        rendered.map_err(|error| StepResult::failed(reason::INVALID_EXPRESSION, format!("{}: {error}", plan.field)))?;
+    for script in LoadStep::SCRIPTS {
+        if let Some((source, field)) = fields.0.pointer(script).zip(rendered.pointer_mut(script)) {
+            field.clone_from(source);
+        }
+    }
+    if let Some(generator) = rendered.get_mut(plan.spec.generator()) {
+        keep_strings(&templates[plan.spec.generator()], generator);
+    }
+    let parsed = LoadStep(rendered).parse(&plan.field);
+    parsed.map(|(spec, _)| spec).map_err(|error| StepResult::failed(reason::INVALID, error.to_string()))
+}
+
+/// Converts the results of expressions such as `${cycle.number}` back to strings.
+fn keep_strings(original: &Value, rendered: &mut Value) {
+    match (original, rendered) {
+        (Value::String(_), rendered) => coerce_to_string(rendered),
+        (Value::Array(items), Value::Array(results)) => {
+            items.iter().zip(results).for_each(|(item, it)| keep_strings(item, it));
+        }
+        (_, Value::Object(results)) => results.iter_mut().for_each(|(name, it)| keep_strings(&original[name], it)),
+        _ => {}
+    }
+}
+
+fn default_template(spec: &LoadSpec, operator_image: &str, selector: &Value) -> Value {
+    let resources = |memory, max_cpu, max_memory| {
+        let default =
+            json!({"requests": {"cpu": "100m", "memory": memory}, "limits": {"cpu": max_cpu, "memory": max_memory}});
+        spec.resources.clone().unwrap_or(default)
+    };
+    let container = |name: &str, image: &str, command: Value, resources: Value| {
+        let security = json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}});
+        json!({"name": name, "image": image, "command": command, "resources": resources, "securityContext": security})
+    };
+    let command = |program: &str| json!([program, "load", format!("{FILES_PATH}/config.json")]);
+    let mut pod = json!({
+        "automountServiceAccountToken": false,
+        // A Service named k6 or locust would set variables that these programs read as options.
+        "enableServiceLinks": false,
+        "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
+        "topologySpreadConstraints": [{
+            "topologyKey": "kubernetes.io/hostname", "maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway",
+            "labelSelector": {"matchLabels": selector},
+        }],
+        "containers": [container("main", operator_image, command(PROGRAM), resources("32Mi", "1", "256Mi"))],
+    });
+    if let Some(script) = spec.script() {
+        let (program, resources) = (format!("{PROGRAM_DIRECTORY}{PROGRAM}"), resources("128Mi", "2", "1Gi"));
+        pod["containers"][0] = container("main", &script.image, command(&program), resources.clone());
+        pod["initContainers"] =
+            json!([container("soak-install", operator_image, json!([PROGRAM, "install", program]), resources)]);
+        add_volumes(&mut pod, script);
+        // OpenShift assigns the user itself, and refuses others.
+        if spec.template.as_ref().is_none_or(|template| template["spec"]["securityContext"].is_null()) {
+            pod["securityContext"]["runAsUser"] = SCRIPT_USER.into();
+        }
+    }
+    json!({"spec": pod})
+}
+
+/// Adds the volumes with the worker's program and with the script.
+fn add_volumes(pod: &mut Value, script: &Script) {
+    let mut volumes = vec![json!({"name": "soak-bin", "emptyDir": {}})];
+    let mut mounts = vec![json!({"name": "soak-bin", "mountPath": PROGRAM_DIRECTORY})];
+    pod["initContainers"][0]["volumeMounts"] = json!(mounts);
+    if let Some(source) = &script.script_from {
+        // Without `optional`, the pod would wait for a missing object without a reason in its status.
+        volumes.extend(
+            source
+                .config_map_key_ref
+                .iter()
+                .map(|it| json!({"name": "soak-script", "configMap": {"name": it.name, "optional": true}})),
+        );
+        volumes.extend(
+            source
+                .secret_key_ref
+                .iter()
+                .map(|it| json!({"name": "soak-script", "secret": {"secretName": it.name, "optional": true}})),
+        );
+        mounts.push(json!({"name": "soak-script", "mountPath": SCRIPT_DIRECTORY, "readOnly": true}));
+        pod["containers"][0]["workingDir"] = SCRIPT_DIRECTORY.into();
+    }
+    (pod["volumes"], pod["containers"][0]["volumeMounts"]) = (volumes.into(), mounts.into());
+}

@@ -1,0 +1,44 @@
+//! `load` steps and `spec.loads`. The engine decides which workers run. This module builds their pods, and [`worker`] follows each one.
+
+mod config;
+mod manifest;
+mod worker;
+
+use super::{
+    StepKind,
+    context::{StartedStep, StepContext},
+    dry_run::{self, DryRunError},
+    permissions::ObjectAccess,
+    pod::pod_client,
+};
+use soak_api::step::{LoadStep, ResourceRef};
+use soak_net::cluster::access::Permission;
+use soak_plan::observations::StepObservation;
+
+pub use manifest::{Assignment, worker_manifest};
+pub use worker::{Supervisor, WorkerHandle};
+
+impl StepKind for LoadStep {
+    const PERMISSIONS: &'static str = "`create`, `get`, `patch` and `delete` on `pods`, and `get` on `pods/log`";
+
+    /// Starts nothing, because the engine requests each worker separately.
+    async fn begin(&self, _ctx: &StepContext<'_>) -> StartedStep {
+        StartedStep::without_handle(StepObservation::Unknown)
+    }
+
+    fn object_ref(&self, _ctx: &StepContext<'_>) -> Option<ResourceRef> {
+        Some(ResourceRef { api_version: "v1".into(), kind: "Pod".into(), ..ResourceRef::default() })
+    }
+
+    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
+        let mut permissions = access.permissions(&["create", "get", "patch", "delete"]);
+        permissions.push(access.permission("get").with_subresource("log"));
+        permissions
+    }
+
+    async fn dry_run(&self, ctx: &StepContext<'_>) -> Result<(), DryRunError> {
+        let assignment = Assignment { run_attempt: ctx.key.run_attempt, ..Assignment::default() };
+        let manifest = worker_manifest(ctx.run, ctx.step, ctx.scope, ctx.settings, &assignment)?;
+        dry_run::create(&pod_client(ctx).await?, &ctx.reserve_memory(manifest)?).await
+    }
+}

@@ -1,0 +1,20 @@
+//! Results of loads. Workers print them as [`Tick`]s, and the engine adds them up. Each type can be merged, so the totals don't depend on
+//! the number of workers or on the order of their ticks.
+
+#![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
+
+mod histogram;
+mod tally;
+mod threshold;
+mod tick;
+mod timeline;
+
+pub use histogram::Histogram;
+pub use tally::{MAX_NAMES, OTHER, Tally, cause};
+pub use threshold::{Judgment, MAX_THRESHOLDS, Threshold};
+pub use tick::{End, Tick};
+pub use timeline::{Point, Timeline};
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}

@@ -1,0 +1,157 @@
+//! Counts and latencies of requests.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Histogram, is_default};
+
+/// Maximum number of request names in a worker, and in all loads of a run.
+pub const MAX_NAMES: usize = 32;
+/// Name under which requests count if there are too many names.
+pub const OTHER: &str = "other";
+/// Maximum number of causes in a tally. Further ones count as [`cause::OTHER`].
+const MAX_CAUSES: usize = 12;
+
+/// Causes of failed requests. An unexpected status has a cause such as `HTTP503`.
+pub mod cause {
+    pub const TIMEOUT: &str = "Timeout";
+    pub const CONNECTION_REFUSED: &str = "ConnectionRefused";
+    pub const CONNECTION_CLOSED: &str = "ConnectionClosed";
+    pub const DNS: &str = "DNS";
+    pub const TLS: &str = "TLS";
+    pub const UNEXPECTED_RESPONSE: &str = "UnexpectedResponse";
+    /// A script has thrown an exception.
+    pub const EXCEPTION: &str = "Exception";
+    pub const OTHER: &str = "Other";
+
+    /// Returns the cause for an unexpected status.
+    pub fn status(code: u16) -> String {
+        format!("HTTP{code}")
+    }
+}
+
+/// Requests that have ended.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Tally {
+    /// Number of requests, including failed ones.
+    pub requests: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub failures: u64,
+    /// Number of failed requests by cause.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub causes: BTreeMap<String, u64>,
+    /// Latencies of successful requests.
+    #[serde(skip_serializing_if = "Histogram::is_empty")]
+    pub succeeded: Histogram,
+    /// Latencies of failed requests.
+    #[serde(skip_serializing_if = "Histogram::is_empty")]
+    pub failed: Histogram,
+}
+
+impl Tally {
+    /// Adds a request. It has failed if it has a cause.
+    pub fn record(&mut self, latency: Duration, cause: Option<&str>) {
+        self.requests += 1;
+        let Some(cause) = cause else { return self.succeeded.record(latency) };
+        self.failures += 1;
+        self.failed.record(latency);
+        self.add_cause(cause, 1);
+    }
+
+    /// Adds the requests of another tally.
+    pub fn merge(&mut self, other: &Self) {
+        self.requests = self.requests.saturating_add(other.requests);
+        self.failures = self.failures.saturating_add(other.failures);
+        self.succeeded.merge(&other.succeeded);
+        self.failed.merge(&other.failed);
+        other.causes.iter().for_each(|(cause, count)| self.add_cause(cause, *count));
+    }
+
+    fn add_cause(&mut self, cause: &str, count: u64) {
+        let has_room = self.causes.len() < MAX_CAUSES || self.causes.contains_key(cause);
+        let total = self.causes.entry(if has_room { cause } else { cause::OTHER }.to_owned()).or_default();
+        *total = total.saturating_add(count);
+    }
+
+    /// Returns the sum of several tallies.
+    pub fn sum<'a>(tallies: impl IntoIterator<Item = &'a Self>) -> Self {
+        let mut sum = Self::default();
+        tallies.into_iter().for_each(|tally| sum.merge(tally));
+        sum
+    }
+
+    /// Returns the number of successful requests.
+    pub const fn successes(&self) -> u64 {
+        self.requests.saturating_sub(self.failures)
+    }
+
+    /// Returns the share of failed requests, or `None` without requests.
+    pub fn failure_rate(&self) -> Option<f64> {
+        (self.requests > 0).then(|| self.failures as f64 / self.requests as f64)
+    }
+
+    /// Returns 0 for the successful requests and 1 for the failed ones, each with its count.
+    pub fn outcomes(&self) -> impl Iterator<Item = (f64, u32)> {
+        split_count(0.0, self.successes()).chain(split_count(1.0, self.failures))
+    }
+
+    /// Returns the latencies. Each percentile is the larger one of all requests and of the successful ones, so that neither a refused
+    /// connection nor a timeout improves it. Without a successful request, the result is empty.
+    pub fn latency(&self) -> Histogram {
+        if self.failed.is_empty() || self.succeeded.is_empty() {
+            return self.succeeded.clone();
+        }
+        let mut all = self.succeeded.clone();
+        all.merge(&self.failed);
+        all.at_least(&self.succeeded)
+    }
+
+    /// Returns a smaller tally without causes, and with [coarse](Histogram::coarse) latencies.
+    #[must_use]
+    pub fn coarse(&self) -> Self {
+        Self { causes: BTreeMap::new(), succeeded: self.succeeded.coarse(), failed: self.failed.coarse(), ..*self }
+    }
+}
+
+/// Repeats a value whose count needs more than 32 bits. Only forged counts need more than 1,000 parts.
+pub(super) fn split_count(value: f64, count: u64) -> impl Iterator<Item = (f64, u32)> {
+    let starts = (0..count).step_by(u32::MAX as usize).take(1_000);
+    starts.map(move |start| (value, u32::try_from(count - start).unwrap_or(u32::MAX)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the tally of successful requests that take 1 to 100 ms, and of 100 failed ones.
+    fn with_failures(milliseconds: u64) -> Tally {
+        let mut tally = Tally::default();
+        for number in 1..=100 {
+            tally.record(Duration::from_millis(number), None);
+            tally.record(Duration::from_millis(milliseconds), Some(cause::TIMEOUT));
+        }
+        tally
+    }
+
+    #[test]
+    fn failed_requests_never_improve_percentiles() {
+        let p90 = |tally: Tally| tally.latency().quantile(0.9).unwrap();
+        assert!((p90(with_failures(0)) / 0.09 - 1.0).abs() < 0.01, "refused connections take no time");
+        assert!((p90(with_failures(5_000)) / 5.0 - 1.0).abs() < 0.01, "timeouts are the slowest requests");
+    }
+
+    #[test]
+    fn causes_beyond_limit_count_as_other() {
+        let mut tally = Tally::default();
+        (400..500).for_each(|code| tally.record(Duration::ZERO, Some(&cause::status(code))));
+        assert_eq!((tally.causes.len(), tally.causes.values().sum::<u64>()), (MAX_CAUSES + 1, 100));
+    }
+
+    #[test]
+    fn outcomes_of_month_at_high_rate_are_complete() {
+        let tally = Tally { requests: 26_000_000_000, failures: 7, ..Tally::default() };
+        assert_eq!(tally.outcomes().map(|(_, count)| u64::from(count)).sum::<u64>(), tally.requests);
+    }
+}

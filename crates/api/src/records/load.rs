@@ -1,0 +1,194 @@
+//! Results of loads in records.
+
+#![expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::status::{LoadResults, LoadStatus};
+use soak_analysis::load::{Histogram, Point, Tally};
+
+/// Number and latency of requests. Failed requests never lower the latency. It is unset if no request has succeeded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Figures {
+    /// Number of requests, including failed ones.
+    pub requests: u64,
+    /// Number of failed requests.
+    pub failures: u64,
+    /// Median latency.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub p50_seconds: Option<f64>,
+    /// 95th percentile of the latency.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub p95_seconds: Option<f64>,
+    /// 99th percentile of the latency.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub p99_seconds: Option<f64>,
+    /// Highest latency.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_seconds: Option<f64>,
+}
+
+impl Figures {
+    /// Returns the share of failed requests, or `None` without requests.
+    pub fn failure_rate(&self) -> Option<f64> {
+        (self.requests > 0).then(|| self.failures as f64 / self.requests as f64)
+    }
+
+    /// Returns the number of requests per second in a time, or `None` if the time is zero.
+    pub fn rate(&self, seconds: f64) -> Option<f64> {
+        Some(self.requests as f64 / seconds).filter(|rate| rate.is_finite())
+    }
+}
+
+impl From<&Tally> for Figures {
+    fn from(tally: &Tally) -> Self {
+        let latency = tally.latency();
+        let [p50_seconds, p95_seconds, p99_seconds, max_seconds] = [0.5, 0.95, 0.99, 1.0].map(|q| latency.quantile(q));
+        Self { requests: tally.requests, failures: tally.failures, p50_seconds, p95_seconds, p99_seconds, max_seconds }
+    }
+}
+
+/// Results of all requests of a load, or of those with one name. Percentiles are within 1 %.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct RequestsRecord {
+    /// Number and latency of the requests.
+    #[serde(flatten)]
+    pub figures: Figures,
+    /// Number of failed requests by cause, such as `Timeout` or `HTTP503`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub causes: BTreeMap<String, u64>,
+    /// Distribution of the latency.
+    #[serde(skip_serializing_if = "Histogram::is_empty")]
+    pub latency: Histogram,
+}
+
+impl From<&Tally> for RequestsRecord {
+    fn from(tally: &Tally) -> Self {
+        Self { figures: tally.into(), causes: tally.causes.clone(), latency: tally.latency() }
+    }
+}
+
+/// Effect of a fault on the requests of a load. Percentiles are within 7 %.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct FaultImpact {
+    /// Name of the phase.
+    pub phase: String,
+    /// Name of the step or injection.
+    pub step: String,
+    /// Number of requests that failed during or after the step.
+    pub failed_requests: u64,
+    /// Time from the injection to the last of these failures.
+    pub failing_seconds: f64,
+    /// Requests in the ten seconds before the step.
+    pub before: Figures,
+    /// Requests while the step injected the fault and waited for the recovery.
+    pub during: Figures,
+    /// Requests after the step, until no request had failed for ten seconds, the next fault started, or the section finished.
+    pub after: Figures,
+}
+
+/// Requests of a load in a period. Percentiles are within 7 %.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct PointRecord {
+    /// Start of the period.
+    pub from: DateTime<Utc>,
+    /// Length of the period.
+    pub seconds: f64,
+    /// Requests that ended in the period.
+    #[serde(flatten)]
+    pub figures: Figures,
+    /// Number of requests that were due but never started.
+    pub dropped: u64,
+}
+
+impl From<&Point> for PointRecord {
+    fn from(Point { from, until, tally, dropped }: &Point) -> Self {
+        let seconds = until.saturating_sub(*from) as f64 / 1e3;
+        let from = DateTime::from_timestamp_millis(*from).unwrap_or_default();
+        Self { from, seconds, figures: tally.into(), dropped: *dropped }
+    }
+}
+
+/// Results of a load, merged over its workers. Those of a cycle include the time since the previous section.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct LoadRecord {
+    /// Name of the load or of its step.
+    pub name: String,
+    /// `http`, `k6` or `locust`.
+    pub generator: String,
+    /// Number of workers.
+    pub workers: u32,
+    /// Time for which the load was requested, without warm-ups and suspensions.
+    pub seconds: f64,
+    /// Results of all requests.
+    pub total: RequestsRecord,
+    /// Results by the name of the request.
+    pub by_name: BTreeMap<String, RequestsRecord>,
+    /// Share of the requested load that was sent and reported, from 0 to 1.
+    pub share: f64,
+    /// Number of requests, or of iterations of a script, that were due but never started.
+    pub dropped: u64,
+    /// Number of requests that started over 100 ms late, because a worker was too busy.
+    pub late: u64,
+    /// Number of requests during the warm-up. Only the timeline includes them.
+    pub warm_up_requests: u64,
+    /// Number of workers that ended before the load did.
+    pub lost_workers: u64,
+    /// Description of a recent failed request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_error: Option<String>,
+    /// Effects of the faults. Only set in the records of sections.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub faults: Vec<FaultImpact>,
+    /// Requests over the whole run, in up to 200 periods. Only set in summaries.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub timeline: Vec<PointRecord>,
+}
+
+impl LoadRecord {
+    /// Creates the record of some results of a load.
+    pub fn new(load: &LoadStatus, results: &LoadResults) -> Self {
+        Self {
+            name: load.name.clone(),
+            generator: load.generator.clone(),
+            workers: load.workers,
+            seconds: results.seconds(load.workers),
+            total: (&results.total()).into(),
+            by_name: results.requests.iter().map(|(name, tally)| (name.clone(), tally.into())).collect(),
+            share: results.share(),
+            dropped: results.dropped,
+            late: results.late,
+            warm_up_requests: results.warm_up,
+            lost_workers: results.lost_workers,
+            last_error: results.last_error.clone(),
+            faults: Vec::new(),
+            timeline: Vec::new(),
+        }
+    }
+
+    /// Creates the record of all results of a load.
+    pub fn for_summary(load: &LoadStatus) -> Self {
+        Self { timeline: load.timeline.points().iter().map(Into::into).collect(), ..Self::new(load, &load.totals) }
+    }
+
+    /// Returns the results of all requests and of each name, each with the start of its metrics.
+    pub fn metrics(&self) -> impl Iterator<Item = (String, &RequestsRecord)> {
+        let named =
+            self.by_name.iter().map(|(name, requests)| (format!("loads.{}.requests.{name}", self.name), requests));
+        std::iter::once((format!("loads.{}", self.name), &self.total)).chain(named)
+    }
+
+    /// Removes the largest details.
+    pub(super) fn forget_histograms(&mut self) {
+        self.by_name.values_mut().for_each(|requests| requests.latency = Histogram::default());
+    }
+}

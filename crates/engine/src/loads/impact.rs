@@ -1,0 +1,77 @@
+//! Effect of each fault on the requests of a load.
+
+use super::ticks::RECENT;
+use soak_analysis::load::{Point, Tally};
+use soak_api::{
+    records::FaultImpact,
+    status::{FaultWindow, LoadStatus, MAX_FAULT_WINDOWS, OutputValue, SoakRunStatus, StepStatus},
+    step::Action,
+};
+use soak_plan::Plan;
+
+/// Step or injection of the current section that has started a fault. Times are milliseconds since 1970.
+pub(super) struct Fault {
+    phase: String,
+    step: String,
+    from: i64,
+    /// End of the step. Unset while it is active.
+    until: Option<i64>,
+}
+
+pub(super) fn find_faults(plan: &Plan, status: &SoakRunStatus) -> Vec<Fault> {
+    let Some(section) = &status.current_section else { return Vec::new() };
+    let steps = section.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
+    let faults = steps.filter_map(|(phase, step)| {
+        let from = step.started_at?.timestamp_millis();
+        let until = step.finished_at.map(|at| at.timestamp_millis());
+        let is_fault = matches!(plan.step(section.section, &phase.name, &step.name)?.action, Action::Inject(_));
+        is_fault.then(|| Fault { phase: phase.name.clone(), step: step.name.clone(), from, until })
+    });
+    faults.collect()
+}
+
+/// Adds a tick to the faults that it belongs to. `failing` has the times of its first and last failure.
+pub(super) fn add(load: &mut LoadStatus, faults: &[Fault], tick: &Point, failing: Option<(i64, i64)>) {
+    for fault in faults.iter().filter(|fault| fault.from < tick.until) {
+        let known = load.faults.iter().position(|it| it.phase == fault.phase && it.step == fault.step);
+        let ended_at = fault.until.filter(|until| *until <= tick.from);
+        if let Some(ended_at) = ended_at {
+            let last_failure = known.and_then(|index| load.faults[index].failing).map_or(ended_at, |(_, last)| last);
+            let has_next =
+                faults.iter().any(|next| ended_at <= next.from && fault.from < next.from && next.from < tick.until);
+            if has_next || ended_at.max(last_failure) + RECENT <= tick.from {
+                continue;
+            }
+        }
+        let window = match known {
+            Some(index) => &mut load.faults[index],
+            None if load.faults.len() < MAX_FAULT_WINDOWS => {
+                let before =
+                    load.recent.points().iter().filter(|it| fault.from - RECENT < it.until && it.until <= fault.from);
+                let (phase, step, before) =
+                    (fault.phase.clone(), fault.step.clone(), Tally::sum(before.map(|it| &it.tally)));
+                load.faults.push_mut(FaultWindow { phase, step, before, ..FaultWindow::default() })
+            }
+            None => continue,
+        };
+        if ended_at.is_some() { &mut window.after } else { &mut window.during }.merge(&tick.tally.coarse());
+        window.failing = window.failing.into_iter().chain(failing).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
+    }
+}
+
+/// Returns the effect of a fault, or `None` if its step has injected none.
+pub(super) fn describe(window: &FaultWindow, step: &StepStatus) -> Option<FaultImpact> {
+    let FaultWindow { phase, step: name, before, during, after, failing } = window;
+    let injected_at = step.outputs.get("injectedAt").and_then(OutputValue::as_time)?.timestamp_millis();
+    // A deleted pod stops responding before its deletion is confirmed.
+    let failing = failing.map_or(0, |(first, last)| last - first.min(injected_at));
+    Some(FaultImpact {
+        phase: phase.clone(),
+        step: name.clone(),
+        failed_requests: during.failures.saturating_add(after.failures),
+        failing_seconds: chrono::TimeDelta::milliseconds(failing).as_seconds_f64(),
+        before: before.into(),
+        during: during.into(),
+        after: after.into(),
+    })
+}

@@ -1,0 +1,257 @@
+//! Loads: when their workers run, and how their ticks become results.
+//!
+//! A load in `spec.loads` and the load of a step differ only in when they are requested ([`Demand`]). [`workers`] keeps the requested
+//! workers running, and [`ticks`] counts what they report. The status stores the results together with the number of each worker's last
+//! tick, so a crash of the operator neither loses nor doubles a request. [`results`] passes them on to records, expressions and the verdict.
+
+mod impact;
+mod readiness;
+mod results;
+mod ticks;
+mod workers;
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
+
+use super::{Context, checks, run};
+use soak_analysis::load::{MAX_NAMES, OTHER, Tally};
+use soak_api::{
+    names::reason,
+    status::{Activation, LoadResults, LoadStatus, Slot, SoakRunStatus, StepState},
+};
+use soak_plan::{
+    Plan, StepKey, StepObservation, StepResult,
+    expr::Condition,
+    plan::{LoadPlan, StepPlan},
+};
+
+pub(super) use results::{describe_activity, notes, variable};
+
+/// State of the loads, as the steps of the current phase see it.
+#[derive(Default)]
+pub(super) struct View {
+    /// States of the `load` steps.
+    pub steps: BTreeMap<StepKey, StepObservation>,
+    /// Whether a load is starting again after a suspension. No step starts until it is ready.
+    pub are_resuming: bool,
+    /// Time until which the results of all active loads are complete. Unset if no load is active.
+    complete_until: Option<DateTime<Utc>>,
+}
+
+impl View {
+    /// Returns whether conditions that were due at a time must wait for the ticks of that time.
+    pub fn delays<'a>(&self, mut conditions: impl Iterator<Item = &'a Condition>, due_at: DateTime<Utc>) -> bool {
+        !self.is_complete_at(due_at) && conditions.any(|it| it.references().any(|it| it.variable == "loads"))
+    }
+
+    fn is_complete_at(&self, time: DateTime<Utc>) -> bool {
+        self.complete_until.is_none_or(|until| time <= until)
+    }
+}
+
+/// What the run wants from a load.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Demand {
+    Send,
+    /// The run is suspended.
+    Pause,
+    Stop,
+}
+
+/// One decision about an active load.
+struct Decision<'a, 'c> {
+    plan: &'a LoadPlan,
+    step: &'a StepPlan,
+    load: &'a mut LoadStatus,
+    activation: &'a mut Activation,
+    /// Results that this decision adds.
+    added: LoadResults,
+    /// Faults that have started in the current section.
+    faults: &'a [impact::Fault],
+    /// Number of further request names that the run can have.
+    free_names: usize,
+    context: &'a mut Context<'c>,
+}
+
+/// Advances all loads, and completes the results of a finished section.
+pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Context<'_>) {
+    context.loads = View::default();
+    // The spec was changed. The pods of such a load are deleted as former workers.
+    status.loads.retain(|load| plan.loads.iter().any(|it| it.name == load.name));
+    if plan.loads.is_empty() {
+        return;
+    }
+    for load in &plan.loads {
+        if let Some(step) = plan.load_step(&load.name) {
+            advance_load(plan, (load, step), status, context);
+        }
+    }
+    let finished_at = status.current_section.as_ref().filter(|it| it.loads.is_none()).and_then(|it| it.finished_at);
+    if finished_at.is_some_and(|at| context.loads.is_complete_at(at)) {
+        results::close_section(status);
+    }
+}
+
+fn advance_load(
+    plan: &Plan,
+    (load_plan, step): (&LoadPlan, &StepPlan),
+    status: &mut SoakRunStatus,
+    context: &mut Context<'_>,
+) {
+    let (key, demand) = find_demand(plan, load_plan, status);
+    let attempt = key.as_ref().map(|key| (key.section, key.cycle, key.attempt));
+    let index = match status.loads.iter().position(|load| load.name == load_plan.name) {
+        Some(index) => index,
+        None if demand == Demand::Stop && key.is_none() => return,
+        None => {
+            status.loads.push(new_status(plan, load_plan));
+            status.loads.len() - 1
+        }
+    };
+    let (faults, free_names, awaited) =
+        (impact::find_faults(plan, status), free_names(plan, status), awaited_time(status));
+    let load = &mut status.loads[index];
+    let new = || Activation {
+        step: attempt,
+        slots: vec![Slot::default(); load_plan.workers as usize],
+        requested_at: context.now,
+        updated_at: context.now,
+        ..Activation::default()
+    };
+    let Some(mut activation) = load.activation.take().or_else(|| (demand != Demand::Stop || key.is_some()).then(new))
+    else {
+        return;
+    };
+    // The workers of an earlier attempt of the step must stop first.
+    let (key, demand) = if activation.step == attempt { (key, demand) } else { (None, Demand::Stop) };
+    let added = LoadResults::default();
+    let mut decision = Decision {
+        plan: load_plan,
+        step,
+        load,
+        activation: &mut activation,
+        added,
+        faults: &faults,
+        free_names,
+        context,
+    };
+    let counted_until = decision.count_ticks(awaited);
+    decision.check_workers();
+    if demand == Demand::Send {
+        decision.resume();
+        decision.check_progress();
+    }
+    decision.meet(demand, &mut status.started_workers);
+    let added = decision.added;
+    load.totals.merge(&added);
+    load.section.merge(&added);
+
+    let has_workers = activation.workers().next().is_some();
+    let is_done = activation.slots.iter().all(|slot| slot.is_done);
+    let has_ended = !has_workers && (demand == Demand::Stop || activation.failure.is_some() || is_done);
+    update_view(load, &activation, key.as_ref(), has_ended, &mut context.loads);
+    let failure = activation.failure.clone().filter(|_| activation.step.is_none());
+    // A step must see the result first.
+    let is_dropped = has_ended && key.is_none();
+    load.activation = (!is_dropped).then_some(activation);
+    if let Some(at) = counted_until {
+        checks::add_load(plan, &load_plan.name, &added, at, status);
+    }
+    if let Some(failure) = failure {
+        run::terminate(status, reason::LOAD_FAILED, &format!("load {}: {}", load_plan.name, failure.message), context);
+    }
+    if is_dropped && status.termination.is_some() && status.cycles.completed > 0 {
+        checks::update_results(plan, status, context);
+    }
+}
+
+/// Returns what the run wants from a load, and the key of its step while that is live.
+fn find_demand(plan: &Plan, load: &LoadPlan, status: &SoakRunStatus) -> (Option<StepKey>, Demand) {
+    let send = if status.suspended_at.is_some() { Demand::Pause } else { Demand::Send };
+    if plan.run_loads.iter().any(|step| step.path == load.name) {
+        let is_over = status.termination.is_some() || status.load(&load.name).is_some_and(|load| load.is_over);
+        return (None, if status.setup_completed && !is_over { send } else { Demand::Stop });
+    }
+    let find_step = || {
+        let section = status.current_section.as_ref()?;
+        let phase = section.phases.last()?;
+        plan.step(section.section, &phase.name, &load.name)?.load.as_ref()?;
+        let step = phase.steps.iter().find(|step| step.name == load.name && step.state.is_live())?;
+        let key = StepKey {
+            run_attempt: status.attempt,
+            section: section.section,
+            cycle: section.cycle,
+            phase: phase.name.clone(),
+            step: step.name.clone(),
+            attempt: step.attempt,
+        };
+        Some((Some(key), if step.state == StepState::Active { send } else { Demand::Stop }))
+    };
+    find_step().unwrap_or((None, Demand::Stop))
+}
+
+fn new_status(plan: &Plan, load: &LoadPlan) -> LoadStatus {
+    let requests = plan.request_names(load).into_iter().map(|name| (name.to_owned(), Tally::default())).collect();
+    LoadStatus {
+        name: load.name.clone(),
+        generator: load.spec.generator().into(),
+        workers: load.workers,
+        totals: LoadResults { requests, ..LoadResults::default() },
+        ..LoadStatus::default()
+    }
+}
+
+fn free_names(plan: &Plan, status: &SoakRunStatus) -> usize {
+    let used = plan.loads.iter().map(|load| match status.load(&load.name) {
+        Some(load) => load.totals.requests.keys().filter(|name| *name != OTHER).count(),
+        None => plan.request_names(load).len(),
+    });
+    MAX_NAMES.saturating_sub(used.sum())
+}
+
+/// Returns the time until which the record of the section, or the conditions of a step, need the results.
+fn awaited_time(status: &SoakRunStatus) -> Option<DateTime<Utc>> {
+    let section = status.current_section.as_ref()?;
+    section.finished_at.or_else(|| section.phases.last()?.steps.iter().filter_map(|step| step.due_at).max())
+}
+
+fn update_view(load: &LoadStatus, activation: &Activation, key: Option<&StepKey>, has_ended: bool, view: &mut View) {
+    if !has_ended {
+        view.are_resuming |= activation.was_paused && !activation.is_ready && activation.failure.is_none();
+        let until = activation.complete_until.unwrap_or_default();
+        view.complete_until = Some(view.complete_until.map_or(until, |other| other.min(until)));
+    }
+    let message = activation.message.clone();
+    let observation = if has_ended {
+        let (failure, outputs) = (activation.failure.clone(), results::outputs(load));
+        StepObservation::Finished(StepResult { failure, outputs, ..StepResult::default() })
+    } else if activation.is_ready {
+        StepObservation::Running { since: None, message }
+    } else {
+        StepObservation::Pending { reason: reason::STARTING.into(), message }
+    };
+    view.steps.extend(key.map(|key| (key.clone(), observation)));
+}
+
+/// Returns whether all loads in `spec.loads` are ready for a cycle.
+pub(super) fn are_ready(plan: &Plan, status: &SoakRunStatus) -> bool {
+    plan.run_loads
+        .iter()
+        .all(|step| status.load(&step.path).and_then(|it| it.activation.as_ref()).is_some_and(|it| it.is_ready))
+}
+
+/// Ends the loads after the last cycle. Returns whether they have stopped, so that their results are final.
+pub(super) fn finish(status: &mut SoakRunStatus) -> bool {
+    status.loads.iter_mut().for_each(|load| load.is_over = true);
+    have_stopped(status)
+}
+
+/// Returns whether the verdict waits for the last ticks.
+pub(super) fn are_finishing(status: &SoakRunStatus) -> bool {
+    status.loads.iter().any(|load| load.is_over && load.activation.is_some())
+}
+
+pub(super) fn have_stopped(status: &SoakRunStatus) -> bool {
+    status.loads.iter().all(|load| load.activation.is_none())
+}

@@ -1,0 +1,121 @@
+//! Decides when a load is ready, and when it has failed.
+//!
+//! A wrong URL or script must not cost a night. So a load is ready only when its first requests have succeeded, and fails if they don't.
+
+use chrono::{DateTime, TimeDelta};
+
+use super::{Decision, ticks::RECENT};
+use soak_analysis::load::Tick;
+use soak_api::{format, names::reason, status::Failure, text};
+use soak_plan::WorkerState;
+
+/// Time after which a load fails if only failed requests have ended, in milliseconds.
+const FAILING_TIME: i64 = 5_000;
+/// Time after which a load is ready if no request has ended, in milliseconds. It is longer than the default timeout of a request.
+const SILENT_TIME: i64 = 15_000;
+/// Time that the workers have for their last responses after the duration, even if the step has a shorter timeout.
+const DRAIN_TIME: TimeDelta = TimeDelta::minutes(1);
+/// Minimum number of requests for `stopAtFailureRate`.
+const MIN_REQUESTS: u64 = 10;
+
+impl Decision<'_, '_> {
+    /// Records which requests have succeeded, until the load has worked.
+    pub(super) fn note_first_requests(&mut self, tick: &Tick) {
+        for (name, tally) in tick.requests.iter().filter(|_| !self.load.has_worked) {
+            // A script can contain requests that are meant to fail, so any success counts for it.
+            let is_planned = self.plan.spec.http.is_some() && self.load.totals.requests.contains_key(name);
+            let name = if is_planned { name.clone() } else { String::new() };
+            *self.load.first_requests.entry(name).or_default() |= tally.successes() > 0;
+        }
+    }
+
+    /// Updates the readiness of a load that is requested, and enforces its limits.
+    pub(super) fn check_progress(&mut self) {
+        self.check_first_requests();
+        if !self.activation.is_ready {
+            self.check_start();
+        }
+        let recent =
+            self.load.recent.total().filter(|it| it.tally.requests >= MIN_REQUESTS && it.until - it.from >= RECENT / 2);
+        if let Some((rate, limit)) = recent.and_then(|it| it.tally.failure_rate()).zip(self.plan.stop_at_failure_rate)
+            && rate >= limit
+            && rate > 0.0
+            && self.activation.is_ready
+        {
+            let (rate, error) = (format::value(rate, "%"), self.describe_error());
+            self.fail(&format!("{rate} of the recent requests failed, which reaches stopAtFailureRate{error}"));
+        }
+        let origin =
+            self.activation.origin.and_then(DateTime::from_timestamp_millis).filter(|_| self.activation.step.is_some());
+        let needed = self.plan.duration.map_or(TimeDelta::zero(), |duration| duration.as_chrono() + DRAIN_TIME);
+        let has_workers = self.activation.slots.iter().any(|slot| !slot.is_done);
+        if origin
+            .is_some_and(|origin| has_workers && self.is_overdue(origin + self.step.timeout.as_chrono().max(needed)))
+        {
+            let message = format!("had not finished after {}", self.step.timeout);
+            self.activation.failure.get_or_insert(Failure {
+                reason: reason::TIMEOUT.into(),
+                message,
+                ..Failure::default()
+            });
+        }
+    }
+
+    fn check_first_requests(&mut self) {
+        let Some(origin) = self.activation.origin.filter(|_| !self.load.has_worked) else { return };
+        let slots = &self.activation.slots;
+        let elapsed = slots.iter().filter_map(|slot| slot.reported_until).max().map_or(0, |until| until - origin);
+        let is_done = slots.iter().all(|slot| slot.is_done);
+        let expected = self.plan.spec.http.as_ref().map_or(1, |http| http.requests.len());
+        let failing = self.load.first_requests.iter().find(|(_, has_succeeded)| !**has_succeeded);
+        match failing {
+            // The failures can be the effect of the fault.
+            _ if !self.faults.is_empty() => {}
+            Some((name, _)) if elapsed >= FAILING_TIME || is_done => {
+                let name = if name.is_empty() { String::new() } else { format!(" with the name {name}") };
+                return self.fail(&format!("none of the first requests{name} succeeded{}", self.describe_error()));
+            }
+            None if self.load.first_requests.len() >= expected || elapsed >= SILENT_TIME => {}
+            _ => return,
+        }
+        self.load.has_worked = true;
+        self.load.first_requests.clear();
+    }
+
+    fn check_start(&mut self) {
+        let slots = self.activation.slots.iter().filter(|slot| !slot.is_done);
+        let has_reported = |slot: &&soak_api::status::Slot| {
+            slot.worker.as_ref().is_some_and(|worker| worker.last_tick > 0 && worker.stop_requested_at.is_none())
+        };
+        let missing = slots.clone().filter(|slot| !has_reported(slot)).count();
+        let is_warm = slots.clone().all(|slot| slot.reported_until >= self.activation.warm_until);
+        self.activation.is_ready = missing == 0 && self.load.has_worked && is_warm;
+        if !self.activation.is_ready && self.activation.message.is_empty() {
+            self.activation.message = match missing {
+                0 if self.load.has_worked => "warming up".into(),
+                0 => "waiting for the first successful requests".into(),
+                _ => "waiting for the workers to start".into(),
+            };
+        }
+        if missing > 0 && self.is_overdue(self.activation.requested_at + self.step.pending_timeout.as_chrono()) {
+            let observed = &self.context.observations.workers;
+            let reason = self.activation.workers().find_map(|it| match &observed.get(&it.number)?.state {
+                WorkerState::Pending(failure) | WorkerState::Unreadable(failure) => Some(failure.reason.clone()),
+                _ => None,
+            });
+            let (all, limit, cause) = (self.plan.workers, self.step.pending_timeout, &self.activation.message);
+            let message = text::cut(
+                &format!("{missing} of {all} workers had not reported after {limit}; {cause}"),
+                text::MESSAGE,
+            );
+            let reason = reason.unwrap_or_else(|| reason::TIMEOUT.into());
+            self.activation.failure.get_or_insert(Failure { reason, message, transient: true, ..Failure::default() });
+        }
+    }
+
+    /// Returns the latest error as the end of a message.
+    fn describe_error(&self) -> String {
+        let error = self.added.last_error.as_ref().or(self.load.totals.last_error.as_ref());
+        error.map_or_else(String::new, |error| format!(": {error}"))
+    }
+}

@@ -1,0 +1,130 @@
+//! Results of loads for records, expressions, messages and the verdict.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Map, Value, json};
+
+use super::impact;
+use soak_api::{
+    format,
+    records::{Figures, LoadRecord},
+    status::{LoadResults, LoadStatus, OutputValue, SectionStatus, SoakRunStatus},
+};
+use soak_plan::{Plan, plan::LoadPlan};
+
+/// Moves the results since the previous section into the finished one, and adds the effect of each fault to the outputs of its step.
+pub(super) fn close_section(status: &mut SoakRunStatus) {
+    let Some(section) = &mut status.current_section else { return };
+    let mut records = Vec::new();
+    for load in &mut status.loads {
+        let (results, windows) = (std::mem::take(&mut load.section), std::mem::take(&mut load.faults));
+        if results == LoadResults::default() {
+            continue;
+        }
+        let record = records.push_mut(LoadRecord::new(load, &results));
+        for window in &windows {
+            let steps = section.phases.iter_mut().filter(|it| it.name == window.phase).flat_map(|it| &mut it.steps);
+            for step in steps.filter(|step| step.name == window.step) {
+                let Some(impact) = impact::describe(window, step) else { continue };
+                // A fault affects all loads at the same time.
+                let earlier = |name| step.outputs.get(name).and_then(OutputValue::as_number).unwrap_or(0.0);
+                let seconds = earlier(FAILING_SECONDS).max(impact.failing_seconds);
+                let earlier =
+                    if let Some(OutputValue::Integer(count)) = step.outputs.get(FAILED_REQUESTS) { *count } else { 0 };
+                step.outputs.insert(
+                    FAILED_REQUESTS.into(),
+                    OutputValue::Integer(earlier.saturating_add_unsigned(impact.failed_requests)),
+                );
+                step.outputs.insert(FAILING_SECONDS.into(), OutputValue::Number(seconds));
+                record.faults.push(impact);
+            }
+        }
+    }
+    section.loads = Some(records);
+}
+
+const FAILED_REQUESTS: &str = "failedRequests";
+const FAILING_SECONDS: &str = "failingSeconds";
+
+/// Returns the variable `loads` with the figures of a section so far.
+pub(crate) fn variable(plan: &Plan, status: &SoakRunStatus, section: &SectionStatus) -> Value {
+    let describe = |LoadPlan { name, .. }: &LoadPlan| {
+        let record = match &section.loads {
+            Some(records) => records.iter().find(|record| record.name == *name).cloned(),
+            None => status.load(name).map(|load| LoadRecord::new(load, &load.section)),
+        };
+        let LoadRecord { total, by_name, seconds, dropped, .. } = record.unwrap_or_default();
+        let by_name: Map<_, _> = by_name.into_iter().map(|(name, it)| (name, figures(&it.figures, seconds))).collect();
+        let mut value = figures(&total.figures, seconds);
+        (value["dropped"], value["byName"]) = (dropped.into(), by_name.into());
+        (name.clone(), value)
+    };
+    plan.loads.iter().map(|load| describe(load)).collect::<Map<_, _>>().into()
+}
+
+/// Returns figures for expressions. Without a successful request, the latencies are null, so that no limit for them is met.
+fn figures(figures: &Figures, seconds: f64) -> Value {
+    let Figures { requests, failures, p50_seconds, p95_seconds, p99_seconds, max_seconds } = figures;
+    json!({
+        "requests": requests, "failures": failures,
+        "failureRate": figures.failure_rate().unwrap_or(0.0), "rate": figures.rate(seconds).unwrap_or(0.0),
+        "p50Seconds": p50_seconds, "p95Seconds": p95_seconds, "p99Seconds": p99_seconds, "maxSeconds": max_seconds,
+    })
+}
+
+/// Returns the outputs of a `load` step.
+pub(super) fn outputs(load: &LoadStatus) -> BTreeMap<String, OutputValue> {
+    let Figures { requests, failures, p99_seconds, .. } = (&load.section.total()).into();
+    let count = |count| Some(OutputValue::Integer(0_i64.saturating_add_unsigned(count)));
+    let outputs = [
+        ("requests", count(requests)),
+        ("failures", count(failures)),
+        ("p99Seconds", p99_seconds.map(OutputValue::Number)),
+    ];
+    outputs.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+}
+
+/// Describes a load of `spec.loads` that is starting or stopping, or that misses a worker.
+pub(crate) fn describe_activity(status: &SoakRunStatus) -> Option<String> {
+    status.loads.iter().find_map(|load| match load.activation.as_ref()? {
+        _ if load.is_over => Some(format!("Stopping load {}", load.name)),
+        activation => (!activation.message.is_empty()).then(|| format!("Load {}: {}", load.name, activation.message)),
+    })
+}
+
+/// Part of the verdict's message about a load.
+pub(crate) struct Note {
+    pub message: String,
+    /// Whether too little of the load was sent.
+    pub prevents_success: bool,
+}
+
+/// Returns a note for each load that has started.
+pub(crate) fn notes(plan: &Plan, status: &SoakRunStatus) -> Vec<Note> {
+    plan.loads.iter().filter_map(|plan| Some(note(plan, status.load(&plan.name)?))).collect()
+}
+
+fn note(plan: &LoadPlan, load: &LoadStatus) -> Note {
+    let (results, total) = (&load.totals, load.totals.total());
+    let is_short = results.share() < plan.min_share;
+    let mut parts = vec![format!("{} of {} requests failed", total.failures, total.requests)];
+    let frequent = total.causes.iter().max_by_key(|(_, count)| **count);
+    parts[0].extend(frequent.map(|(cause, count)| format!(" ({count} {cause})")));
+    if is_short {
+        let [share, required] =
+            [results.share(), plan.min_share].map(|it| format::value((it * 1e3).floor() / 1e3, "%"));
+        parts.insert(0, format!("only {share} of the load was sent, and minShare is {required}"));
+    }
+    let cure = if load.generator == "k6" { "raise maxVUs in the script" } else { "raise http.maxInFlight or workers" };
+    let loss = load.last_loss.as_deref().unwrap_or_default();
+    let problems = [
+        (results.lost_workers, format!("lost workers ({loss})")),
+        (results.dropped, format!("dropped ({cure})")),
+        (results.late, "late (the workers need more CPU)".to_owned()),
+    ];
+    parts.extend(problems.into_iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")));
+    Note {
+        message: format!("load {}: {}", load.name, parts.join(", ")),
+        prevents_success: is_short || total.requests == 0,
+    }
+}

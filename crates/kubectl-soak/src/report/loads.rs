@@ -1,0 +1,160 @@
+//! Loads in a report: their figures, and the effects of faults on them.
+
+use minijinja::{Value, context};
+
+use super::{
+    document::{FaultReport, LoadReport, Report},
+    format, load_plots,
+    records::RunRecords,
+    svg::shorten,
+    timeline::Mark,
+};
+use soak_analysis::load::MAX_NAMES;
+use soak_api::{
+    load::MAX_LOADS,
+    records::{FaultImpact, Figures, LoadRecord, RequestsRecord},
+};
+
+/// Maximum number of different faults of a load in a report.
+const MAX_FAULTS: usize = 64;
+
+fn summarized(run: &RunRecords) -> impl Iterator<Item = &LoadRecord> {
+    run.summary.iter().flat_map(|summary| &summary.loads).take(MAX_LOADS)
+}
+
+/// Describes each load of a run. Its faults come from the stored records.
+pub(super) fn describe(run: &RunRecords) -> Vec<LoadReport> {
+    let describe = |load: &LoadRecord| {
+        let mut faults: Vec<FaultReport> = Vec::new();
+        for record in run.sections() {
+            for impact in record.loads.iter().filter(|it| it.name == load.name).flat_map(|it| &it.faults) {
+                add_fault(&mut faults, record.cycle, impact);
+            }
+        }
+        faults.sort_by_key(|fault| std::cmp::Reverse(fault.failed_requests));
+        let mut results = LoadRecord { timeline: Vec::new(), ..load.clone() };
+        results.by_name = results.by_name.into_iter().take(MAX_NAMES + 1).collect();
+        LoadReport { results, faults }
+    };
+    summarized(run).map(describe).collect()
+}
+
+fn add_fault(faults: &mut Vec<FaultReport>, cycle: u32, impact: &FaultImpact) {
+    let known = faults.iter().position(|it| it.worst.phase == impact.phase && it.worst.step == impact.step);
+    let fault = match known {
+        Some(index) => &mut faults[index],
+        None if faults.len() < MAX_FAULTS => {
+            faults.push_mut(FaultReport { worst: impact.clone(), worst_cycle: cycle, ..FaultReport::default() })
+        }
+        None => return,
+    };
+    fault.injections += 1;
+    fault.injections_with_failures += u32::from(impact.failed_requests > 0);
+    fault.failed_requests = fault.failed_requests.saturating_add(impact.failed_requests);
+    fault.longest_failing_seconds = fault.longest_failing_seconds.max(impact.failing_seconds);
+    let severity = |it: &FaultImpact| (it.failed_requests, it.during.p99_seconds);
+    if severity(impact) > severity(&fault.worst) {
+        (fault.worst, fault.worst_cycle) = (impact.clone(), cycle);
+    }
+}
+
+/// Returns sentences about the load that was not sent, and about the faults that users have felt.
+pub(super) fn findings(report: &Report) -> Vec<String> {
+    let mut found = Vec::new();
+    for LoadReport { results, faults } in &report.loads {
+        let name = &results.name;
+        let problems = [
+            (results.lost_workers, "lost workers"),
+            (results.dropped, "dropped requests"),
+            (results.late, "late requests"),
+        ];
+        let problems: Vec<String> =
+            problems.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{what}: {count}")).collect();
+        if !problems.is_empty() {
+            found.push(format!(
+                "The workers sent {} of the load {name} ({}).",
+                share(results.share),
+                problems.join(", ")
+            ));
+        }
+        found.extend(faults.iter().filter(|fault| fault.failed_requests > 0).take(3).map(|fault| {
+            format!(
+                "The fault {} made {} requests of the load {name} fail, in {} of {} injections and for up to {}.",
+                fault.worst.step,
+                fault.failed_requests,
+                fault.injections_with_failures,
+                fault.injections,
+                format::duration(fault.longest_failing_seconds)
+            )
+        }));
+    }
+    found
+}
+
+fn share(share: f64) -> String {
+    format::value(share, "%")
+}
+
+fn latency(seconds: Option<f64>) -> String {
+    seconds.map_or_else(|| "–".to_owned(), format::duration)
+}
+
+/// Headings of the cells of [`rows`].
+pub(super) const COLUMNS: [&str; 8] = ["requests", "per second", "failed", "median", "P95", "P99", "max", "causes"];
+
+/// Returns the name and the cells of all requests of a load, and of each name if there are several.
+pub(super) fn rows(load: &LoadRecord) -> Vec<(&str, [String; 8])> {
+    let cells = |RequestsRecord { figures, causes, .. }: &RequestsRecord| {
+        let Figures { requests, failures, p50_seconds, p95_seconds, p99_seconds, max_seconds } = *figures;
+        let failed = figures
+            .failure_rate()
+            .filter(|_| failures > 0)
+            .map_or_else(|| "0".into(), |it| format!("{failures} ({})", share(it)));
+        let causes: Vec<String> =
+            causes.iter().take(13).map(|(cause, count)| format!("{count} {}", shorten(cause, 40))).collect();
+        let [p50, p95, p99, max] = [p50_seconds, p95_seconds, p99_seconds, max_seconds].map(latency);
+        [
+            requests.to_string(),
+            format::number(figures.rate(load.seconds).unwrap_or(0.0)),
+            failed,
+            p50,
+            p95,
+            p99,
+            max,
+            causes.join(", "),
+        ]
+    };
+    let named = load.by_name.iter().filter(|_| load.by_name.len() > 1).map(|(name, it)| (name.as_str(), cells(it)));
+    std::iter::once(("all", cells(&load.total))).chain(named).collect()
+}
+
+/// Returns the sections of the page.
+pub(super) fn sections(report: &Report, run: &RunRecords, marks: &[Mark], phases: &[&str]) -> Vec<Value> {
+    let fault_row = |fault: &FaultReport| {
+        let FaultImpact { phase, step, before, during, after, .. } = &fault.worst;
+        context! {
+            phase, step,
+            injections => fault.injections,
+            failed => fault.failed_requests,
+            failing => format::duration(fault.longest_failing_seconds),
+            cycle => fault.worst_cycle,
+            latencies => [before, during, after].map(|it| latency(it.p99_seconds)).to_vec(),
+        }
+    };
+    let section = |(LoadReport { results, faults }, record): (&LoadReport, &LoadRecord)| {
+        let rows = rows(results).into_iter().map(|(name, cells)| context! { name, cells => cells.to_vec() });
+        context! {
+            name => &results.name,
+            generator => &results.generator,
+            workers => results.workers,
+            share => share(results.share),
+            last_error => results.last_error.clone(),
+            chart => Value::from_safe_string(load_plots::draw_timeline(record, run, marks, phases)),
+            histogram => Value::from_safe_string(load_plots::draw_histogram(results)),
+            columns => COLUMNS.to_vec(),
+            rows => rows.collect::<Vec<_>>(),
+            faults => faults.iter().map(fault_row).collect::<Vec<_>>(),
+        }
+    };
+    report.loads.iter().zip(summarized(run)).map(section).collect()
+}

@@ -1,0 +1,168 @@
+//! Configuration of a worker. The operator writes it, with all defaults applied. It contains no secret values.
+
+use std::{collections::BTreeMap, env, path::PathBuf, time::Duration};
+
+use serde::{Deserialize, Serialize};
+
+/// Configuration of a worker.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Config {
+    /// Index of this worker, starting at 0.
+    pub worker: u32,
+    /// Number of workers that share the load.
+    pub workers: u32,
+    /// Time at which the load started, in milliseconds since 1970. Set for a worker that continues the work of another one.
+    pub origin: Option<i64>,
+    /// Time after the start of the load at which it ends.
+    pub duration: Option<Duration>,
+    /// Whether a script starts again when it ends.
+    pub repeats: bool,
+    /// Whether the load has worked before. A script that fails then starts again, because the cause can be a fault.
+    pub has_worked: bool,
+    /// Request names that must not count as `other`, because checks read them.
+    pub names: Vec<String>,
+    /// File with the time at which the worker stops, in seconds since 1970. The operator keeps moving this time.
+    pub deadline_file: Option<PathBuf>,
+    pub generator: Generator,
+}
+
+impl Config {
+    /// Returns this worker's part of a total. The parts of all workers add up to the total.
+    pub const fn part_of(&self, total: u32) -> u32 {
+        total.saturating_add(self.workers - 1 - self.worker) / self.workers
+    }
+}
+
+/// Program that sends the requests.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Generator {
+    Http(Box<Http>),
+    K6(K6),
+    Locust(Locust),
+}
+
+/// String that can be secret.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Text {
+    Value(String),
+    /// Name of the environment variable that has the string.
+    Env(String),
+}
+
+impl Text {
+    /// Returns the string. Secrets that were created from a file often end in a line break, which is not part of it.
+    pub(crate) fn read(&self) -> Result<String, String> {
+        match self {
+            Self::Value(value) => Ok(value.clone()),
+            Self::Env(name) => match env::var(name) {
+                Ok(value) => Ok(value.trim_end_matches(['\r', '\n']).to_owned()),
+                Err(_) => Err(format!("the variable {name} must be set to a string in UTF-8")),
+            },
+        }
+    }
+}
+
+/// Configuration of the built-in generator.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Http {
+    /// Requests per second of all workers at the start.
+    pub rate: u32,
+    /// Rates to which the load changes, each with the duration of the change. The last rate continues.
+    pub stages: Vec<(u32, Duration)>,
+    pub requests: Vec<Request>,
+    pub variables: BTreeMap<String, Variable>,
+    pub auth: Option<Auth>,
+    pub tls: Tls,
+    pub is_http2: bool,
+    pub timeout: Duration,
+    /// Maximum number of concurrent requests to one server.
+    pub max_in_flight: u32,
+    pub connection_lifetime: Duration,
+}
+
+/// Request of the built-in generator.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Request {
+    pub name: String,
+    pub weight: u32,
+    pub method: String,
+    pub url: String,
+    /// Names and values. A header replaces an earlier one with the same name.
+    pub headers: Vec<(String, Text)>,
+    pub body: String,
+    /// Statuses with which the request succeeds. If empty, those below 400.
+    pub expected_status: Vec<u16>,
+    pub body_contains: Option<String>,
+}
+
+/// Value that changes with each request.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Variable {
+    /// Number of the request among those of all workers, plus this start.
+    Counter(i64),
+    /// Random number from the first to the second one.
+    Random(i64, i64),
+    /// Random item.
+    Values(Vec<String>),
+    Uuid,
+}
+
+/// Credentials for the header `Authorization`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Auth {
+    Bearer(Text),
+    /// User name and password.
+    Basic(Text, Text),
+}
+
+/// Certificates in the PEM format.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Tls {
+    /// Authorities that are trusted in addition to the public ones.
+    pub authorities: Option<Text>,
+    /// Certificate and key of the client.
+    pub client: Option<(Text, Text)>,
+    pub server_name: Option<String>,
+    pub skips_verification: bool,
+}
+
+/// Script of k6 or Locust.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Script {
+    /// Program that runs the script.
+    pub program: String,
+    pub path: String,
+    /// Further arguments of the program.
+    pub args: Vec<String>,
+}
+
+/// Configuration of k6.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct K6 {
+    pub script: Script,
+    /// Metrics whose thresholds don't count.
+    pub ignored_thresholds: Vec<String>,
+}
+
+/// Configuration of Locust.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Locust {
+    pub script: Script,
+    /// Number of users of all workers.
+    pub users: u32,
+    /// Number of users that all workers together start per second.
+    pub spawn_rate: u32,
+    pub host: Option<String>,
+    /// Directory into which the worker can write.
+    pub directory: PathBuf,
+}

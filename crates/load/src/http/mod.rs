@@ -1,0 +1,102 @@
+//! Built-in generator. It has an open model: each request starts at its planned time, however slowly the server responds.
+//!
+//! [`schedule`] plans the times, and [`request`] chooses and builds the requests. Each server has a [`pool`] of tasks that send them over
+//! a [`connection`].
+
+mod connection;
+mod pool;
+mod request;
+mod schedule;
+mod template;
+mod tls;
+
+use std::{
+    rc::Rc,
+    time::{Duration, Instant},
+};
+
+use tokio::time::{sleep, sleep_until, timeout};
+
+use crate::{
+    config::{Config, Http},
+    recorder::Recorder,
+    stop::{GRACE_PERIOD, Stop, elapsed_before},
+};
+use connection::Server;
+use pool::{Job, Pool};
+use request::{Mix, Prepared};
+use schedule::Schedule;
+use soak_analysis::load::End;
+
+pub use request::check_request;
+
+/// Time by which the timer can wake the generator late. It doesn't count as latency, because it says nothing about the server.
+const TIMER_SLACK: Duration = Duration::from_millis(2);
+/// Delay from which a request counts as late.
+const LATE: Duration = Duration::from_millis(100);
+/// Maximum number of requests that are queued before responses are read again.
+const MAX_BATCH: usize = 256;
+
+/// Sends the requests of one worker, and waits for the last responses.
+pub(crate) async fn run(config: &Config, http: &Http, recorder: &Recorder, mut stop: Stop) -> Result<End, String> {
+    let mut pools: Vec<Rc<Pool>> = Vec::new();
+    let mut targets = Vec::new();
+    for request in &http.requests {
+        let prepared =
+            Prepared::new(request, http).map_err(|problem| format!("request {}: {problem}", request.name))?;
+        let known = pools.iter().find(|pool| pool.server.origin == prepared.origin).cloned();
+        let pool = match known {
+            Some(pool) => pool,
+            None => pools.push_mut(Pool::new(Server::new(prepared.origin.clone(), http)?, http, recorder)).clone(),
+        };
+        targets.push((Rc::new(prepared), pool));
+    }
+    recorder.start();
+    let end = tokio::select! {
+        () = dispatch(config, http, &targets, recorder) => End::Finished,
+        () = stop.requested() => End::Stopped,
+    };
+    let drain = async {
+        while pools.iter().any(|pool| pool.unfinished() > 0) {
+            sleep(TIMER_SLACK).await;
+        }
+    };
+    let limit = if end == End::Stopped { GRACE_PERIOD } else { Duration::MAX };
+    if timeout(limit, drain).await.is_err() {
+        recorder.update(|tick| tick.dropped += pools.iter().map(|pool| pool.unfinished()).sum::<u64>());
+    }
+    Ok(end)
+}
+
+/// Queues each request of this worker when it is due. Returns at the end of the duration.
+async fn dispatch(config: &Config, http: &Http, targets: &[(Rc<Prepared>, Rc<Pool>)], recorder: &Recorder) {
+    let (started, skipped) = (Instant::now(), elapsed_before(config));
+    let schedule = Schedule::new(http.rate, &http.stages);
+    let mut mix = Mix::new(http.requests.iter().map(|request| request.weight));
+    // The workers take turns, so together they send an even stream.
+    let workers = u64::from(config.workers);
+    let first = schedule.count_at(skipped).div_ceil(workers) * workers + u64::from(config.worker);
+    let times =
+        (first..).step_by(config.workers as usize).map_while(|number| Some((number, schedule.time_of(number)?)));
+    let (mut now, mut batch) = (started, 0);
+    for (number, time) in times.take_while(|(_, time)| config.duration.is_none_or(|duration| *time < duration)) {
+        let planned = started + time.saturating_sub(skipped);
+        if planned > now {
+            sleep_until(planned.into()).await;
+            (now, batch) = (Instant::now(), 0);
+        } else if batch == MAX_BATCH {
+            tokio::task::yield_now().await;
+            (now, batch) = (Instant::now(), 0);
+        }
+        batch += 1;
+        if now > planned + LATE {
+            recorder.update(|tick| tick.late += 1);
+        }
+        let (request, pool) = &targets[mix.next()];
+        pool.submit(Job { request: request.clone(), number, start: now.min(planned + TIMER_SLACK) });
+    }
+    match config.duration {
+        Some(duration) => sleep_until((started + duration.saturating_sub(skipped)).into()).await,
+        None => std::future::pending().await,
+    }
+}

@@ -1,0 +1,85 @@
+//! Program that runs in the worker pods of a load. It is part of the operator's binary, and uses no Kubernetes API.
+//!
+//! A worker reads its [`Config`], runs one generator, and prints a [`Tick`](soak_analysis::load::Tick) each second. The generators are the
+//! built-in one in `http`, and k6 and Locust in `script`. All of them report to the same `Recorder`, so their results have one format.
+//! Everything runs on one thread.
+
+pub mod config;
+
+mod http;
+mod recorder;
+mod script;
+mod stop;
+
+use std::{fs, io::Write, path::Path, process::ExitCode};
+
+use tokio::task::LocalSet;
+
+use config::{Config, Generator};
+use recorder::Recorder;
+use soak_analysis::load::{End, Tick};
+use stop::Stop;
+
+pub use http::check_request;
+
+/// Runs a worker with the configuration in a file. The exit code is 0 unless the load can't be sent.
+pub fn main(config: &Path) -> ExitCode {
+    let read = || -> Result<Config, Box<dyn std::error::Error>> { Ok(serde_json::from_slice(&fs::read(config)?)?) };
+    let print = |tick: &Tick| {
+        let line = format!("{}{}\n", Tick::PREFIX, serde_json::to_string(tick).unwrap_or_default());
+        // The container runtime reads this pipe as long as the container runs.
+        let _ = std::io::stdout().write_all(line.as_bytes());
+    };
+    let end = match read() {
+        Ok(config) => run(&config, print),
+        Err(error) => End::Failed(format!("failed to read {}: {error}", config.display())),
+    };
+    if let End::Failed(message) = end {
+        eprintln!("{message}");
+        return ExitCode::FAILURE;
+    }
+    ExitCode::SUCCESS
+}
+
+/// Sends a load until it ends, and passes each tick to `report`.
+pub fn run(config: &Config, report: impl Fn(&Tick) + 'static) -> End {
+    let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+        Ok(runtime) => runtime,
+        Err(error) => return End::Failed(format!("failed to start the runtime: {error}")),
+    };
+    let end = LocalSet::new().block_on(&runtime, async {
+        let recorder = Recorder::new(&config.names, report);
+        let generate = async {
+            let stop = Stop::new(config)?;
+            script::check_exists(&config.generator)?;
+            match &config.generator {
+                Generator::Http(http) => http::run(config, http, &recorder, stop).await,
+                Generator::K6(k6) => {
+                    script::run(config, script::K6::new(config, k6, &recorder).await?, &recorder, stop).await
+                }
+                Generator::Locust(locust) => {
+                    script::run(config, script::Locust::new(config, locust)?, &recorder, stop).await
+                }
+            }
+        };
+        let end = tokio::select! {
+            result = generate => result.unwrap_or_else(End::Failed),
+            never = recorder.report_each_second() => match never {},
+        };
+        recorder.finish(end)
+    });
+    // A lookup of a host name can't be canceled, and must not delay the exit.
+    runtime.shutdown_background();
+    end
+}
+
+/// Copies this program into a volume, so that it can run in the image of k6 or Locust.
+pub fn install(path: &Path) -> ExitCode {
+    match std::env::current_exe().and_then(|program| fs::copy(program, path)) {
+        Ok(_) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("failed to copy the worker to {}: {error}", path.display());
+            ExitCode::FAILURE
+        }
+    }
+}

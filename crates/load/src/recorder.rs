@@ -1,0 +1,167 @@
+//! Collects the results of a generator, and reports them as one tick per second.
+
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+    rc::Rc,
+    time::{Duration, Instant, SystemTime},
+};
+
+use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick};
+
+/// Reason why a request has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Failure {
+    /// One of [`soak_analysis::load::cause`].
+    pub cause: String,
+    pub message: String,
+}
+
+impl Failure {
+    pub fn new(cause: impl Into<String>, message: impl Into<String>) -> Self {
+        Self { cause: cause.into(), message: message.into() }
+    }
+}
+
+/// Results of a worker. Clones share them.
+#[derive(Clone)]
+pub(crate) struct Recorder(Rc<Shared>);
+
+struct Shared {
+    state: RefCell<State>,
+    report: Box<dyn Fn(&Tick)>,
+    /// One moment by both clocks. Later times come from the monotonic one, so that ticks never overlap.
+    epoch: (Instant, i64),
+}
+
+struct State {
+    tick: Tick,
+    names: BTreeSet<String>,
+    /// Time at which the generator started to send requests.
+    started_at: Option<Instant>,
+}
+
+impl Recorder {
+    pub fn new(names: &[String], report: impl Fn(&Tick) + 'static) -> Self {
+        let names = names.iter().take(MAX_NAMES).cloned().collect();
+        let state = RefCell::new(State { tick: Tick::default(), names, started_at: None });
+        Self(Rc::new(Shared { state, report: Box::new(report), epoch: (Instant::now(), milliseconds_since_1970()) }))
+    }
+
+    /// Returns the time in milliseconds since 1970.
+    fn now(&self) -> i64 {
+        self.0.epoch.1 + i64::try_from(self.0.epoch.0.elapsed().as_millis()).unwrap_or_default()
+    }
+
+    /// Records that the generator sends requests. The first call starts the ticks.
+    pub fn start(&self) {
+        let state = &mut *self.0.state.borrow_mut();
+        state.tick.is_down = false;
+        if state.started_at.is_none() {
+            (state.started_at, state.tick.from) = (Some(Instant::now()), self.now());
+        }
+    }
+
+    /// Returns the time at which the generator started to send requests.
+    pub fn started_at(&self) -> Option<Instant> {
+        self.0.state.borrow().started_at
+    }
+
+    /// Changes the current tick.
+    pub fn update(&self, change: impl FnOnce(&mut Tick)) {
+        change(&mut self.0.state.borrow_mut().tick);
+    }
+
+    /// Records a request that has ended.
+    pub fn record(&self, name: &str, latency: Duration, failure: Option<&Failure>) {
+        let State { tick, names, .. } = &mut *self.0.state.borrow_mut();
+        let cause = failure.map(|failure| failure.cause.as_str());
+        if let Some(tally) = tick.requests.get_mut(name) {
+            tally.record(latency, cause);
+        } else {
+            let name = cut(name, Tick::MAX_NAME_BYTES);
+            if names.len() < MAX_NAMES {
+                names.insert(name.to_owned());
+            }
+            let name = if names.contains(name) { name } else { OTHER };
+            tick.requests.entry(name.to_owned()).or_default().record(latency, cause);
+        }
+        tick.totals.0 += 1;
+        if let Some(Failure { message, .. }) = failure {
+            let now = self.now();
+            tick.totals.1 += 1;
+            tick.failing = Some((tick.failing.map_or(now, |(first, _)| first), now));
+            tick.error.get_or_insert_with(|| cut(&format!("{name}: {message}"), Tick::MAX_MESSAGE_BYTES).to_owned());
+        }
+    }
+
+    /// Reports a tick at each whole second, so that the ticks of all workers cover the same periods.
+    pub async fn report_each_second(&self) -> Infallible {
+        loop {
+            tokio::time::sleep(Duration::from_millis(1_000 - self.now().unsigned_abs() % 1_000)).await;
+            if self.started_at().is_some() {
+                self.report();
+            }
+        }
+    }
+
+    /// Reports the last tick, and returns its end.
+    pub fn finish(&self, end: End) -> End {
+        let end = match end {
+            End::Failed(message) => End::Failed(cut(&message, Tick::MAX_MESSAGE_BYTES).to_owned()),
+            other => other,
+        };
+        self.start();
+        self.update(|tick| tick.end = Some(end.clone()));
+        self.report();
+        end
+    }
+
+    fn report(&self) {
+        let tick = &mut self.0.state.borrow_mut().tick;
+        (tick.number, tick.until) = (tick.number + 1, self.now());
+        (self.0.report)(tick);
+        let without_samples = |(metric, threshold): (String, Threshold)| {
+            (
+                metric,
+                Threshold {
+                    conditions: threshold.conditions,
+                    is_counter: threshold.is_counter,
+                    ..Threshold::default()
+                },
+            )
+        };
+        let thresholds: BTreeMap<_, _> =
+            std::mem::take(&mut tick.thresholds).into_iter().map(without_samples).collect();
+        let Tick { number, until, totals, is_down, .. } = *tick;
+        *tick = Tick { number, from: until, totals, is_down, thresholds, ..Tick::default() };
+    }
+}
+
+pub(crate) fn milliseconds_since_1970() -> i64 {
+    SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| i64::try_from(time.as_millis()).unwrap_or_default())
+}
+
+/// Returns the start of a string with at most `bytes` bytes.
+pub(crate) fn cut(text: &str, bytes: usize) -> &str {
+    &text[..text.floor_char_boundary(bytes)]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn checked_name_is_kept_among_too_many_names() {
+        let last = Rc::new(RefCell::new(Tick::default()));
+        let sink = last.clone();
+        let recorder = Recorder::new(&["checked".into()], move |tick| *sink.borrow_mut() = tick.clone());
+        (0..100).for_each(|number| recorder.record(&format!("{number}{}", "é".repeat(99)), Duration::ZERO, None));
+        recorder.record("checked", Duration::ZERO, Some(&Failure::new("Timeout", "x".repeat(9_000))));
+        recorder.finish(End::Failed("é".repeat(9_000)));
+        let tick = last.borrow();
+        assert!(tick.is_valid() && tick.requests["checked"].failures == 1);
+        assert_eq!((tick.requests[OTHER].requests, tick.total().requests, tick.totals), (69, 101, (101, 1)));
+    }
+}

@@ -1,0 +1,61 @@
+loads:
+  - name: api
+    workers: 2
+    rate: 50                                     # per second, from all workers
+    stages: [{rate: 500, duration: 5m}]          # then the rate stays at 500
+    warmUp: 1m
+    minShare: 95%
+    stopAtFailureRate: 50%
+    http:
+      requests:
+        - {name: list, url: "https://shop/items?page=$(page)", weight: 9, bodyContains: items}
+        - name: order
+          method: POST
+          url: https://shop/orders
+          body: '{"id": "$(id)", "number": $(number), "color": "$(color)"}'
+          headers: [{name: X-Source, value: soak}]
+          expectedStatus: [201, 409]
+      variables:
+        - {name: page, random: {min: 1, max: 20}}
+        - {name: id, uuid: true}
+        - {name: number, counter: 1000}
+        - {name: color, values: [red, blue]}
+      headers:
+        - {name: X-Api-Key, valueFrom: {secretKeyRef: {name: shop-api, key: key}}}
+      auth:
+        bearerToken: {secretKeyRef: {name: shop-api, key: token}}
+        # basic: {secretName: shop-login}
+      tls:
+        caBundleFrom: {configMapKeyRef: {name: shop-ca, key: ca.crt}}    # or caBundle: with PEM text
+        clientCertificate: {secretName: shop-client}
+        serverName: shop.example.com
+        insecureSkipVerify: false
+      protocol: HTTP2
+      timeout: 2s
+      maxInFlight: 200
+      connectionLifetime: 1m
+    resources: {requests: {cpu: 200m, memory: 32Mi}}
+    template:
+      spec: {nodeSelector: {pool: load}}
+  - name: checkout
+    env: [{name: BASE_URL, value: "http://shop"}]
+    k6:
+      image: grafana/k6:1.2.3
+      scriptFrom: {configMapKeyRef: {name: k6-scripts, key: checkout.js}}
+      args: [--no-connection-reuse]
+      ignoredThresholds: [iteration_duration]
+  - name: visitors
+    locust:
+      image: locustio/locust:2.48.0
+      host: http://shop
+      users: 100
+      spawnRate: 10
+      script: |                                  # or path: for a file in the image
+        from locust import HttpUser, between, task
+
+        class Visitor(HttpUser):
+            wait_time = between(1, 3)
+
+            @task
+            def front_page(self):
+                self.client.get("/")
