@@ -347,6 +347,9 @@ pub struct SoakRunStatus {
     /// Whether the setup has succeeded, or the run has none.
     #[serde(default)]
     pub setup_completed: bool,
+    /// Steps of the finished setup, which the expressions of later sections can read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub setup_steps: Vec<StepStatus>,
     /// Number of cycles by outcome.
     #[serde(default)]
     pub cycles: CycleCounts,
@@ -479,6 +482,7 @@ impl Default for SoakRunStatus {
             hold: None,
             validated: false,
             setup_completed: false,
+            setup_steps: Vec::new(),
             cycles: CycleCounts::default(),
             failing_since: None,
             infrastructure_failures: 0,

@@ -7,7 +7,10 @@ use soak_analysis::Sketch;
 use soak_api::{
     names::event,
     records::{CycleRecord, Environment, Measurement, RunRef},
-    status::{CycleSummary, MAX_METRICS, Metric, Outcome, RECENT_CYCLES, SectionKind, SectionStatus, SoakRunStatus},
+    status::{
+        CycleSummary, MAX_METRICS, Metric, Outcome, RECENT_CYCLES, SectionKind, SectionStatus, SoakRunStatus,
+        StepStatus,
+    },
     text,
 };
 use soak_plan::{Effect, ObjectEventType, Plan, classify::is_infrastructure};
@@ -19,6 +22,8 @@ pub(super) fn add_section(plan: &Plan, section: SectionStatus, status: &mut Soak
     match section.section {
         SectionKind::Setup => {
             status.setup_completed = outcome == Outcome::Succeeded;
+            let steps = section.phases.into_iter().flat_map(|phase| phase.steps);
+            status.setup_steps = steps.map(keep_readable_fields).collect();
             if !status.setup_completed && status.termination.is_none() {
                 let failure = section.failure.unwrap_or_default();
                 super::run::terminate(
@@ -35,6 +40,11 @@ pub(super) fn add_section(plan: &Plan, section: SectionStatus, status: &mut Soak
         }
         SectionKind::Cycle => add_cycle(plan, &section, outcome, status, context),
     }
+}
+
+/// Removes what expressions can't read, because the status keeps the step until the end of the run.
+fn keep_readable_fields(StepStatus { name, outputs, state, attempt, reason, exit_code, .. }: StepStatus) -> StepStatus {
+    StepStatus { name, outputs, state, attempt, reason, exit_code, ..StepStatus::default() }
 }
 
 fn add_cycle(

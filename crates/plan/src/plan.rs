@@ -263,8 +263,9 @@ impl Plan {
         let mut clusters = ClusterPlans::parse(spec)?;
         let mut names = references::KnownNames::new(&parameters, Some((&clusters, monitors)), spec)?;
         let rules = names.rules.clone();
-        let run_loads = loads::parse_run_loads(loads, &names)?;
         let setup = parse_section(SETUP, setup, "spec.setup", false, &mut names)?;
+        names.finish_setup();
+        let run_loads = loads::parse_run_loads(loads, &names)?;
         let mut phases = parse_phases(phases, &mut names)?;
         injections::add(injections, &mut phases, &names)?;
         let coverage = criteria::parse_coverage(criteria, &phases, &mut names)?;
@@ -372,10 +373,11 @@ impl Plan {
 /// Checks the steps, monitors and notifications of a template, whose runs can add other fields, such as clusters. `parameters` contains the names of all
 /// parameters.
 pub(super) fn check_template(spec: &SoakRunSpec, parameters: &BTreeMap<String, String>) -> Result<(), PlanError> {
-    check_step_count(steps_with_paths(spec).map(|(step, _)| step.parallel.len().max(1)).sum())?;
+    check_step_count(steps_with_paths(spec).map(|(step, _)| count_parts(step)).sum())?;
     let mut names = references::KnownNames::new(parameters, None, spec)?;
-    loads::parse_run_loads(&spec.loads, &names)?;
     parse_section(SETUP, &spec.setup, "spec.setup", false, &mut names)?;
+    names.finish_setup();
+    loads::parse_run_loads(&spec.loads, &names)?;
     parse_phases(&spec.phases, &mut names)?;
     parse_section(CLEANUP, &spec.cleanup, "spec.cleanup", true, &mut names)?;
     notifications::check(spec.notifications.as_ref(), &names)?;
@@ -432,6 +434,12 @@ fn steps_with_paths(spec: &SoakRunSpec) -> impl Iterator<Item = (&Step, String)>
         .flat_map(|(steps, path)| steps.iter().enumerate().map(move |(index, step)| (step, format!("{path}[{index}]"))))
 }
 
+/// Returns the number of steps in the plan for a step without `forEach`.
+fn count_parts(step: &Step) -> usize {
+    let objects = step.body.apply.as_ref().and_then(|apply| apply.items());
+    objects.map_or(step.parallel.len(), <[_]>::len).max(1)
+}
+
 /// Returns the number of steps that can run at the same time as another one.
 fn count_concurrent_steps<'a>(phases: impl Iterator<Item = &'a PhasePlan>) -> usize {
     let groups = phases.flat_map(|phase| &phase.groups);
@@ -441,7 +449,7 @@ fn count_concurrent_steps<'a>(phases: impl Iterator<Item = &'a PhasePlan>) -> us
 fn check_step_count(count: usize) -> Result<(), PlanError> {
     if count > MAX_STEPS {
         let message = format!(
-            "a run must have at most {MAX_STEPS} steps, including injections, members of parallel groups and the items of forEach, but has {count}"
+            "a run must have at most {MAX_STEPS} steps, including injections, members of parallel groups, and the items of forEach and of Lists, but has {count}"
         );
         return Err(PlanError::new("spec.phases", message));
     }

@@ -12,20 +12,21 @@ use super::{
 };
 use soak_api::{
     SoakRun,
-    status::{SectionStatus, SoakRunStatus, StepState},
+    status::{SectionKind, SectionStatus, SoakRunStatus, StepState, StepStatus},
 };
 
 /// Returns the variables of a run in its current section, or between sections.
 pub fn scope(plan: &Plan, run: &SoakRun, status: &SoakRunStatus) -> Scope {
     match &status.current_section {
         Some(section) => section_scope(plan, run, status, section),
-        None => base_scope(plan, run, status, 0),
+        None => base_scope(plan, run, status, 0).with("steps", Value::Object(setup_steps(plan, status))),
     }
 }
 
 /// Returns the variables in a section that is not in the status at the moment.
 pub fn section_scope(plan: &Plan, run: &SoakRun, status: &SoakRunStatus, section: &SectionStatus) -> Scope {
     let mut scope = base_scope(plan, run, status, section.cycle);
+    let setup = if section.section == SectionKind::Setup { Map::new() } else { setup_steps(plan, status) };
     let mut steps = Map::new();
     let mut phases = Map::new();
     for phase in &section.phases {
@@ -35,18 +36,11 @@ pub fn section_scope(plan: &Plan, run: &SoakRun, status: &SoakRunStatus, section
             json!({"outcome": phase.outcome, "attempt": phase.attempt, "durationMilliseconds": duration}),
         );
         for step in &phase.steps {
-            // Until a step starts, its name refers to the step of an earlier phase.
-            if step.state == StepState::Waiting && step.started_at.is_none() && steps.contains_key(&step.name) {
-                continue;
+            // Until a step starts, its name refers to the step of an earlier phase, or of the setup.
+            let is_known = steps.contains_key(&step.name) || setup.contains_key(&step.name);
+            if !is_known || step.state != StepState::Waiting || step.started_at.is_some() {
+                steps.insert(step.name.clone(), step_variable(step));
             }
-            let value = json!({
-                "outputs": step.outputs,
-                "state": step.state,
-                "attempt": step.attempt,
-                "reason": step.reason,
-                "exitCode": step.exit_code,
-            });
-            steps.insert(step.name.clone(), value);
         }
     }
     // The conditions of a `finally` phase can refer to earlier phases that never started.
@@ -56,14 +50,30 @@ pub fn section_scope(plan: &Plan, run: &SoakRun, status: &SoakRunStatus, section
         let never_started = || json!({"outcome": null, "attempt": 0, "durationMilliseconds": null});
         phases.entry(phase.name.clone()).or_insert_with(never_started);
         for step in &phase.steps {
-            let skipped =
-                || json!({"outputs": {}, "state": StepState::Skipped, "attempt": 0, "reason": "", "exitCode": null});
-            steps.entry(step.path.clone()).or_insert_with(skipped);
+            steps.entry(step.path.clone()).or_insert_with(skipped_step);
         }
+    }
+    for (name, step) in setup {
+        steps.entry(name).or_insert(step);
     }
     scope.set("steps", Value::Object(steps));
     scope.set("phases", Value::Object(phases));
     scope
+}
+
+/// Returns the steps of the setup by name. The cleanup also runs if the setup never started.
+fn setup_steps(plan: &Plan, status: &SoakRunStatus) -> Map<String, Value> {
+    let planned = plan.section(SectionKind::Setup).iter().flat_map(|phase| &phase.steps);
+    let finished = status.setup_steps.iter().map(|step| (step.name.clone(), step_variable(step)));
+    planned.map(|step| (step.path.clone(), skipped_step())).chain(finished).collect()
+}
+
+fn step_variable(StepStatus { outputs, state, attempt, reason, exit_code, .. }: &StepStatus) -> Value {
+    json!({"outputs": outputs, "state": state, "attempt": attempt, "reason": reason, "exitCode": exit_code})
+}
+
+fn skipped_step() -> Value {
+    step_variable(&StepStatus { state: StepState::Skipped, attempt: 0, ..StepStatus::default() })
 }
 
 /// Returns the variables of a step, based on those of its section.
@@ -76,9 +86,7 @@ pub fn step_scope<'s>(plan: &Plan, key: &StepKey, section: &'s Scope) -> Cow<'s,
 pub fn explain_missing_output(error: &ExprError, scope: &Scope) -> Option<String> {
     let ExprError::MissingKey { key, container, .. } = error else { return None };
     if **container == *"steps" {
-        return Some(format!(
-            "step {key} is not in this section; only steps of the same setup, cycle or cleanup can be read"
-        ));
+        return Some(format!("step {key} is not in this section; only its steps and those of the setup can be read"));
     }
     let steps = scope.get("steps")?.as_object()?;
     let (name, step) = steps.iter().find(|(name, _)| {
@@ -119,7 +127,6 @@ fn base_scope(plan: &Plan, run: &SoakRun, status: &SoakRunStatus, cycle: u32) ->
         .map(|cluster| (cluster.name.clone(), json!({"reachable": cluster.reachable, "version": cluster.version})))
         .collect();
     scope.set("clusters", Value::Object(clusters));
-    scope.set("steps", json!({}));
     scope.set("phases", json!({}));
     scope
 }

@@ -14,7 +14,8 @@ pub struct ApplyStep {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40))]
     pub cluster: Option<String>,
-    /// Manifest of the object, with `apiVersion`, `kind` and `metadata.name`.
+    /// Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in
+    /// order, as the steps `NAME/1`, `NAME/2` and so on.
     #[schemars(schema_with = "schema::object")]
     pub manifest: Value,
     /// Scope after which the object is deleted if this step created it: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.
@@ -23,6 +24,15 @@ pub struct ApplyStep {
     /// Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
     #[serde(default, skip_serializing_if = "is_false")]
     pub force: bool,
+}
+
+impl ApplyStep {
+    /// Returns the objects of a manifest with the kind `List`.
+    pub fn items(&self) -> Option<&[Value]> {
+        let is_list =
+            self.manifest["kind"] == "List" && self.manifest["apiVersion"].as_str().is_none_or(|it| it == "v1");
+        is_list.then(|| self.manifest["items"].as_array().map_or(&[][..], Vec::as_slice))
+    }
 }
 
 impl StepSpec for ApplyStep {

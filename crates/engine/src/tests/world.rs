@@ -1,9 +1,11 @@
 //! Simulation of a cluster with one run. Tests control the clock and the behavior of pods.
 
 mod reconcile;
+mod workers;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     sync::Arc,
 };
 
@@ -19,6 +21,8 @@ use soak_plan::{
     ClusterObservation, MutexObservation, Observations, Plan, PlanError, PodObservation, RecordObservation, StepKey,
     StepObservation, StepResult, UploadObservation, Validation, monitor::MonitorObservation, names::attempt_name,
 };
+
+pub use workers::{RATE, Worker};
 
 pub const HOUR: TimeDelta = TimeDelta::hours(1);
 pub const DAY: TimeDelta = TimeDelta::days(1);
@@ -117,6 +121,10 @@ pub struct World {
     /// IDs of the accepted notifications in the memory of the operator.
     settled_notifications: Vec<String>,
     pub monitors: BTreeMap<String, MonitorObservation>,
+    /// Workers that the loads have started, by their numbers.
+    pub workers: BTreeMap<u32, Worker>,
+    /// Time in which the requests of workers fail.
+    pub downtime: Option<Range<DateTime<Utc>>>,
     /// The search for all states clones the simulation, but never the plan.
     plan: Arc<Result<Plan, PlanError>>,
     /// Spec and plan with which the active run attempt has started, if the spec was changed since then.
@@ -172,6 +180,8 @@ impl World {
             receiver_available: true,
             settled_notifications: Vec::new(),
             monitors: BTreeMap::new(),
+            workers: BTreeMap::new(),
+            downtime: None,
             plan,
             started_with: None,
         }
@@ -292,7 +302,7 @@ impl World {
             clusters: self.clusters.clone(),
             mutex: if self.mutex_requested { self.mutex.clone() } else { MutexObservation::Unknown },
             monitors: self.monitors.clone(),
-            workers: BTreeMap::new(),
+            workers: self.observe_workers(),
             settled_notifications: self.settled_notifications.clone(),
             pods: self
                 .pods
@@ -389,7 +399,8 @@ impl World {
             };
             [Some(started), stopped, ended].into_iter().flatten().filter(|at| *at > self.now).min()
         });
-        pods.chain(decision.wake_at).filter(|at| *at > self.now).min()
+        let workers = self.workers.values().filter_map(|worker| worker.next_event_time(self.now));
+        pods.chain(workers).chain(decision.wake_at).filter(|at| *at > self.now).min()
     }
 
     /// Reconciles once per second for the given time. Returns the status.

@@ -151,7 +151,7 @@ pub(super) fn measure(spec: &SoakRunSpec, parameters: &BTreeMap<String, String>)
     let lists = limits(spec);
     for (step, path) in super::steps_with_paths(spec) {
         let Some(for_each) = &step.for_each else {
-            count += step.parallel.len().max(1);
+            count += super::count_parts(step);
             continue;
         };
         let path = format!("{path}.forEach");

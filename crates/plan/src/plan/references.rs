@@ -71,6 +71,8 @@ pub(super) struct KnownNames<'a> {
     loads: BTreeSet<String>,
     pub(super) rules: FailureRules,
     steps: BTreeSet<String>,
+    /// Steps of the setup, once it is parsed.
+    setup_steps: BTreeSet<String>,
     phases: BTreeSet<String>,
     /// Limits of the `list` steps that were parsed so far, by their names.
     lists: BTreeMap<String, u32>,
@@ -98,6 +100,7 @@ impl<'a> KnownNames<'a> {
             loads: super::loads::names(spec),
             rules: FailureRules::default(),
             steps,
+            setup_steps: BTreeSet::new(),
             phases,
             lists: BTreeMap::new(),
             repeated_steps: BTreeSet::new(),
@@ -128,7 +131,12 @@ impl<'a> KnownNames<'a> {
         Err(PlanError::new(path, problem))
     }
 
-    /// Forbids references to the steps and phases of earlier sections.
+    /// Allows the rest of the run to refer to the steps that were parsed so far.
+    pub(super) fn finish_setup(&mut self) {
+        self.setup_steps = std::mem::take(&mut self.steps);
+    }
+
+    /// Forbids references to the steps and phases of the cycles.
     pub(super) fn start_section(&mut self) {
         self.steps.clear();
         self.phases.clear();
@@ -177,7 +185,8 @@ impl<'a> KnownNames<'a> {
 
     fn has_step(&self, path: &str) -> bool {
         // A list without items has no names. In a template, they can depend on parameters.
-        self.steps.contains(path) || path.find('/').is_some_and(|end| self.steps.contains(&path[..=end]))
+        let contains = |path: &str| self.steps.contains(path) || self.setup_steps.contains(path);
+        contains(path) || path.find('/').is_some_and(|end| contains(&path[..=end]))
     }
 
     /// Allows references to `phases.NAME`.
@@ -279,7 +288,7 @@ impl<'a> KnownNames<'a> {
                     "clusters" => clusters.flat_map(|it| &it.items).map(|cluster| cluster.name.as_str()).collect(),
                     "monitors" => self.monitors.into_iter().flatten().map(|it| it.name.as_str()).collect(),
                     "loads" => self.loads.iter().map(String::as_str).collect(),
-                    "steps" => self.steps.iter().map(String::as_str).collect(),
+                    "steps" => self.steps.union(&self.setup_steps).map(String::as_str).collect(),
                     _ => self.phases.iter().map(String::as_str).collect(),
                 };
                 let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };

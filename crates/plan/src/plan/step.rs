@@ -2,6 +2,8 @@
 
 use std::{borrow::Cow, sync::Arc};
 
+use serde_json::Value;
+
 use super::{
     super::{
         FailureRules,
@@ -17,7 +19,7 @@ use super::{
 use soak_api::{
     Duration, ParallelStep, Step, StepBody,
     fields::check_injection,
-    step::{Action, Conditions},
+    step::{Action, ApplyStep, Conditions},
 };
 
 const DEFAULT_PENDING_TIMEOUT: Duration = Duration::from_secs(5 * 60);
@@ -143,6 +145,16 @@ pub(super) fn parse_steps(
             plan.ready_condition = ready.map(|text| parse_ready_condition(text, &plan, &field, names)).transpose()?;
             Ok(plan)
         };
+        if let Some(apply) =
+            body.apply.as_deref().filter(|it| it.items().is_some() && for_each.is_none() && parallel.is_empty())
+        {
+            for plan in parse_list(step, apply, &path, names)? {
+                names.add_step(&plan.path);
+                groups.push(StepGroup::single(plans.len(), *background));
+                plans.push(plan);
+            }
+            continue;
+        }
         if let Some(for_each) = for_each {
             let field = format!("{path}.forEach");
             if !parallel.is_empty() {
@@ -164,12 +176,7 @@ pub(super) fn parse_steps(
                 if names.is_template() && plans.len() > first {
                     continue;
                 }
-                groups.push(StepGroup {
-                    steps: plans.len()..plans.len() + 1,
-                    background: *background,
-                    independent: false,
-                    fail_fast: true,
-                });
+                groups.push(StepGroup::single(plans.len(), *background));
                 let mut plan = StepPlan { path: format!("{name}/{item}"), ..plan.clone() };
                 if let StepItem::Object { list, index } = &value {
                     // The step is skipped if the list has fewer objects.
@@ -220,6 +227,40 @@ pub(super) fn parse_steps(
     Ok((plans, groups))
 }
 
+impl StepGroup {
+    const fn single(index: usize, background: bool) -> Self {
+        Self { steps: index..index + 1, background, independent: false, fail_fast: true }
+    }
+}
+
+/// Returns one step for each object in the List of an `apply` step.
+fn parse_list(step: &Step, apply: &ApplyStep, path: &str, names: &KnownNames) -> Result<Vec<StepPlan>, PlanError> {
+    let items = apply.items().unwrap_or_default();
+    if items.is_empty() {
+        return Err(PlanError::new(format!("{path}.apply.manifest.items"), "a List must have at least one object"));
+    }
+    let mut body = step.body.clone();
+    let parse = |(index, manifest): (usize, &Value)| {
+        let ApplyStep { cluster, delete_after, force, .. } = apply;
+        let item = ApplyStep {
+            manifest: manifest.clone(),
+            cluster: cluster.clone(),
+            delete_after: *delete_after,
+            force: *force,
+        };
+        body.apply = Some(item.into());
+        let mut plan = parse_step(format!("{}/{}", step.name, index + 1), step.background, &body, path, names)
+            .map_err(|PlanError { path, problem }| {
+                PlanError::new(path.replacen(".apply.manifest", &format!(".apply.manifest.items[{index}]"), 1), problem)
+            })?;
+        let ready = step.ready_condition.as_deref();
+        plan.ready_condition =
+            ready.map(|it| parse_ready_condition(it, &plan, &format!("{path}.readyCondition"), names)).transpose()?;
+        Ok(plan)
+    };
+    items.iter().enumerate().map(parse).collect()
+}
+
 fn parse_ready_condition(text: &str, plan: &StepPlan, path: &str, names: &KnownNames) -> Result<Condition, PlanError> {
     let problem = match plan.action {
         _ if !plan.background => {
@@ -259,6 +300,11 @@ pub(super) fn parse_step(
     let kind = action.kind();
     if let Action::Inject(step) = &action {
         check_injection(&step.template, &format!("{field}.inject.template")).map_err(PlanError::unknown_field)?;
+    }
+    if matches!(&action, Action::Apply(apply) if apply.items().is_some()) {
+        let problem =
+            "a List can't be in a parallel group, a step with forEach or another List; give it a step of its own";
+        return Err(PlanError::new(format!("{field}.apply.manifest"), problem));
     }
     let constants = action.check_constants();
     constants.map_err(|(name, problem)| PlanError::new(format!("{field}.{kind}.{name}"), problem))?;

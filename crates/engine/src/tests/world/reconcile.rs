@@ -98,6 +98,7 @@ impl World {
     pub fn crash(&mut self) {
         self.step_observations.clear();
         self.monitors.clear();
+        self.workers.values_mut().for_each(|worker| worker.is_followed = false);
         self.settled_notifications.clear();
         self.mutex_requested = false;
     }
@@ -198,6 +199,8 @@ impl World {
                 self.settled_notifications.push(notification.id.clone());
                 self.notifications.push(notification);
             }
+            Effect::RunWorker(number) => self.run_worker(number),
+            Effect::StopWorker(number) => return self.stop_worker(number),
             Effect::DeleteRun => self.delete(),
             Effect::Validate if !self.asked_to_validate && self.validation.is_some() => self.asked_to_validate = true,
             _ => return false,

@@ -1,0 +1,165 @@
+//! Tests of loads with simulated workers.
+
+use super::{
+    world::{RATE, merge, parse},
+    *,
+};
+
+fn load(fields: Value) -> Value {
+    merge(
+        json!({"workers": 2, "rate": 2 * RATE, "http": {"requests": [{"name": "home", "url": "http://shop/"}]}}),
+        fields,
+    )
+}
+
+/// Returns a run whose cycles take a minute, under the load `shop`.
+fn under_load(cycles: u32, fields: Value) -> Value {
+    let phases = json!([{"name": "work", "steps": [{"name": "wait", "sleep": {"duration": "1m"}}]}]);
+    json!({"cycles": cycles, "phases": phases, "loads": [load(merge(json!({"name": "shop"}), fields))]})
+}
+
+fn counted(world: &World) -> u64 {
+    world.status().loads[0].totals.total().requests
+}
+
+#[test]
+fn crash_at_any_time_neither_loses_nor_doubles_requests() {
+    for reconciles in 0..70 {
+        let mut world = World::new(under_load(2, json!({})));
+        for _ in 0..reconciles {
+            if !world.reconcile() && !world.status().phase.is_final() {
+                world.advance_time();
+            }
+        }
+        world.reconcile_until_crash(reconciles % 3);
+        world.crash();
+        world.now += TimeDelta::minutes(5);
+        world.restarted_at = Some(world.now);
+        let status = world.run_for(HOUR);
+        assert_eq!(status.phase, RunPhase::Succeeded, "after {reconciles}: {}", status.message);
+        assert_eq!((counted(&world), world.workers.len()), (world.sent_requests(), 2), "after {reconciles}");
+        assert_eq!(world.sending_workers(), 0);
+    }
+}
+
+#[test]
+fn lost_worker_is_replaced_and_only_short_run_misses_its_share() {
+    for (cycles, phase) in [(3, RunPhase::Inconclusive), (60, RunPhase::Succeeded)] {
+        let mut world = World::new(under_load(cycles, json!({})));
+        world.advance_seconds(20);
+        world.workers.get_mut(&1).unwrap().end = Some((world.now, None));
+        let status = world.run_for(DAY);
+        assert_eq!((status.phase, world.workers.len()), (phase, 3), "{}", status.message);
+        assert!(status.message.contains("1 lost workers (it has not reported for 30s"), "{}", status.message);
+        assert_eq!(counted(&world), world.sent_requests());
+    }
+}
+
+#[test]
+fn suspending_aborting_and_deleting_stop_load() {
+    let mut world = World::new(under_load(5, json!({})));
+    world.advance_seconds(20);
+    world.edit(json!({"suspend": true}));
+    assert!(world.advance_seconds(120).suspended_at.is_some());
+    assert_eq!(world.sending_workers(), 0);
+    world.edit(json!({"suspend": false}));
+    world.advance_seconds(5);
+    assert_eq!(world.sending_workers(), 2);
+
+    let (mut aborted, mut deleted) = (world.clone(), world.clone());
+    assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded, "a suspension is no missing load");
+    aborted.edit(json!({"abort": true}));
+    assert_eq!(aborted.run_for(TimeDelta::seconds(10)).phase, RunPhase::Aborted);
+    deleted.delete();
+    deleted.run_for(TimeDelta::seconds(10));
+    assert!(deleted.deleted);
+    for world in [world, aborted, deleted] {
+        assert_eq!((world.sending_workers(), counted(&world)), (0, world.sent_requests()));
+    }
+}
+
+#[test]
+fn load_that_never_works_fails_before_first_cycle() {
+    let mut world = World::new(under_load(5, json!({})));
+    world.downtime = Some(world.now..world.now + DAY);
+    let status = world.run_for(TimeDelta::seconds(10));
+    assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Failed, reason::LOAD_FAILED));
+    assert!(status.message.contains("with the name home succeeded: connection refused"), "{}", status.message);
+    assert_eq!((status.cycles.completed, world.sending_workers()), (0, 0));
+}
+
+#[test]
+fn checks_judge_requests_after_warm_up() {
+    let verdict = |downtime: std::ops::Range<i64>, latency: &str| {
+        let checks = json!([
+            {"name": "errors", "metric": "loads.shop", "statistic": "FailureRate", "max": "1%"},
+            {"name": "latency", "metric": "loads.shop.requests.home.latency", "statistic": "P95", "max": latency},
+            {"name": "rate", "metric": "loads.shop.rate", "statistic": "Mean", "min": 19},
+        ]);
+        let mut world =
+            World::new(merge(under_load(2, json!({"warmUp": "30s"})), json!({"criteria": {"checks": checks}})));
+        world.downtime =
+            Some(world.now + TimeDelta::seconds(downtime.start)..world.now + TimeDelta::seconds(downtime.end));
+        let status = world.run_for(HOUR);
+        (status.phase, status.message.split(':').next().unwrap().to_owned())
+    };
+    assert_eq!(verdict(10..20, "102ms").0, RunPhase::Succeeded);
+    assert_eq!(verdict(60..70, "102ms"), (RunPhase::Failed, "check errors failed".into()));
+    assert_eq!(verdict(10..20, "98ms"), (RunPhase::Failed, "check latency failed".into()));
+}
+
+#[test]
+fn high_failure_rate_stops_load() {
+    let mut world = World::new(under_load(60, json!({"stopAtFailureRate": "50%"})));
+    world.downtime = Some(world.now + TimeDelta::seconds(30)..world.now + DAY);
+    let status = world.run_for(TimeDelta::minutes(1));
+    assert!(status.phase == RunPhase::Failed && status.message.contains("stopAtFailureRate"), "{}", status.message);
+}
+
+#[test]
+fn long_load_step_has_no_default_timeout_and_later_step_reads_its_results() {
+    let condition = format!("loads.spike.requests == {} && loads.spike.p99Seconds < 0.102", 2 * RATE * 7_200);
+    let steps = json!([
+        {"name": "spike", "load": load(json!({"duration": "2h"}))},
+        {"name": "judge", "assert": {"conditions": [{"expression": condition}]}},
+    ]);
+    let status = World::new(spec_with_steps(steps)).run_for(DAY);
+    assert_eq!(status.phase, RunPhase::Succeeded, "{}", status.message);
+}
+
+#[test]
+fn background_load_ends_with_its_phase() {
+    let steps = json!([{"name": "noise", "background": true, "load": load(json!({}))}, pod("say")]);
+    let mut world = World::new(merge(spec_with_steps(steps), json!({"cycles": 3})));
+    assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded);
+    assert_eq!((world.workers.len(), world.sending_workers(), counted(&world)), (6, 0, world.sent_requests()));
+}
+
+#[test]
+fn status_and_its_writes_do_not_grow_with_time() {
+    let phases = json!([{"name": "work", "steps": [{"name": "wait", "sleep": {"duration": "1h"}}]}]);
+    let mut world = World::new(merge(under_load(99, json!({"workers": 10})), json!({"phases": phases})));
+    let mut measure = |time| {
+        let (writes, status) = (world.writes, world.run_for(time));
+        (serde_json::to_vec(&status.loads).unwrap().len(), world.writes - writes)
+    };
+    let ((early_bytes, writes), (late_bytes, _)) = (measure(TimeDelta::minutes(12)), measure(TimeDelta::minutes(36)));
+    assert!(writes <= 12 * 13, "{writes} writes");
+    assert!(late_bytes < early_bytes * 11 / 10, "{early_bytes} and then {late_bytes} bytes");
+}
+
+#[test]
+fn invalid_load_names_field_and_cure() {
+    for (fields, expected) in [
+        (json!({"rate": null}), "spec.loads[0].rate: "),
+        (json!({"k6": {"image": "k6", "script": "x"}}), "exactly one of http, k6 and locust"),
+        (json!({"http": null, "k6": {"image": "k6", "script": "x"}}), "spec.loads[0].rate: "),
+        (json!({"minShare": "101%"}), "spec.loads[0].minShare: must be a percentage"),
+    ] {
+        let error = parse(under_load(1, fields)).map(drop).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+    let steps = json!([{"name": "spike", "load": load(json!({"duration": "1m", "wokers": 2}))}]);
+    let error = parse(spec_with_steps(steps)).map(drop).unwrap_err().to_string();
+    assert!(error.contains("steps[0].load") && error.contains("workers"), "{error}");
+}
