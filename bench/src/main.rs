@@ -8,6 +8,7 @@ mod browser;
 mod cluster;
 mod fleet;
 mod growth;
+mod load;
 mod operator;
 mod proxy;
 mod records;
@@ -48,6 +49,8 @@ enum OfflineBenchmark {
     },
     /// Measure error rates of the statistics.
     Verdicts,
+    /// Measure the accuracy and the cost of the workers of loads.
+    Load(load::Options),
     /// Measure how long a browser needs to open a report.
     Report {
         /// Path of Chromium.
@@ -106,6 +109,7 @@ async fn main() -> ExitCode {
     let results = match Arguments::parse() {
         Arguments { offline: Some(OfflineBenchmark::Analysis { cycles }), .. } => analysis::measure(cycles),
         Arguments { offline: Some(OfflineBenchmark::Verdicts), .. } => Ok(verdicts::measure()),
+        Arguments { offline: Some(OfflineBenchmark::Load(options)), .. } => load::measure(&options),
         Arguments { offline: Some(OfflineBenchmark::Report { chromium, directory }), .. } => {
             report::measure(&chromium, &directory)
         }

@@ -36,6 +36,12 @@ impl Results {
         self.record_with_goal(name, value, value >= goal, &format!("at least {goal}"));
     }
 
+    /// Records a statement that must be true.
+    pub fn holds(&mut self, name: &str, is_true: bool) {
+        self.record(name, is_true);
+        self.missed.extend((!is_true).then(|| format!("{name} is false")));
+    }
+
     fn record_with_goal(&mut self, name: &str, value: f64, is_met: bool, goal: &str) {
         let value = rounded(value);
         eprintln!("  {name}: {value} (goal: {goal}){}", if is_met { "" } else { " MISSED" });

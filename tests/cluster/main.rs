@@ -15,6 +15,7 @@ mod input;
 mod kinds;
 mod kubectl_soak;
 mod lifecycle;
+mod loads;
 mod many_cycles;
 mod metrics;
 mod misread_input;

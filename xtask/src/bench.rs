@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    path::Path,
     process::{Command, Stdio},
     time::Instant,
 };
@@ -12,11 +13,12 @@ use serde_json::{Value, json};
 use crate::{cluster, kubectl::Kubectl, manifests, operator, operator_image, suite, tools, workspace};
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 13] = [
+const BENCHMARKS: [&str; 14] = [
     BUILD,
     ANALYSIS,
     VERDICTS,
     REPORT,
+    LOAD,
     manifests::NAME,
     NEIGHBOR,
     "start",
@@ -30,6 +32,7 @@ const BENCHMARKS: [&str; 13] = [
 const ANALYSIS: &str = "analysis";
 const VERDICTS: &str = "verdicts";
 const REPORT: &str = "report";
+const LOAD: &str = "load";
 const BUILD: &str = "build";
 const NEIGHBOR: &str = "neighbor";
 /// Benchmarks that use the development build.
@@ -37,13 +40,13 @@ const WITHOUT_RELEASE: [&str; 3] = [BUILD, manifests::NAME, NEIGHBOR];
 
 /// Returns whether a benchmark needs a cluster.
 fn needs_cluster(name: &str) -> bool {
-    ![BUILD, ANALYSIS, VERDICTS, REPORT].contains(&name)
+    ![BUILD, ANALYSIS, VERDICTS, REPORT, LOAD].contains(&name)
 }
 
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: build, analysis, verdicts, report, manifests, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: build, analysis, verdicts, report, load, manifests, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
     /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
     #[arg(long, default_value = "bench")]
@@ -139,12 +142,40 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             .arg("--directory")
             .arg(workspace::target().join("bench-report"));
     }
+    if name == LOAD {
+        add_load_options(&mut command, &release.join("soak-operator"))?;
+        command.arg("--compare-with").args([tools::path("vegeta")?, tools::oha()?, tools::debian("wrk")?]);
+    }
     if let Some(runs) = options.runs.filter(|_| needs_cluster(name)) {
         command.args(["--runs", &runs.to_string()]);
     }
-    if let Some(cycles) = options.cycles.filter(|_| ![VERDICTS, REPORT].contains(&name)) {
+    if let Some(cycles) = options.cycles.filter(|_| ![VERDICTS, REPORT, LOAD].contains(&name)) {
         command.args(["--cycles", &cycles.to_string()]);
     }
+    last_line(command)
+}
+
+/// Compares the counts and percentiles of a worker for development with exact ones.
+///
+/// # Errors
+///
+/// Returns an error if they differ.
+pub fn check_load_accuracy() -> Result<()> {
+    let mut command = Command::new(workspace::binary("soak-bench")?);
+    add_load_options(command.arg(LOAD), &workspace::binary("soak-operator")?)?;
+    let missed = &last_line(command)?["missed"];
+    ensure!(*missed == json!([]), "wrong results: {missed}");
+    Ok(())
+}
+
+fn add_load_options(command: &mut Command, operator: &Path) -> Result<()> {
+    command.arg("--operator").arg(operator).arg("--nginx").arg(tools::nginx()?).arg("--k6").arg(tools::k6()?);
+    command.arg("--directory").arg(workspace::target().join("bench-load"));
+    Ok(())
+}
+
+/// Runs `soak-bench`, and returns its results.
+fn last_line(mut command: Command) -> Result<Value> {
     let output =
         command.stdin(Stdio::null()).stderr(Stdio::inherit()).output().context("failed to start soak-bench")?;
     let text = String::from_utf8_lossy(&output.stdout);

@@ -26,7 +26,8 @@ pub struct Options {
 
 /// Runs the demo. The last line on stdout is JSON with its results.
 pub fn run(options: Options) -> Result<()> {
-    const RUN: &str = "2. Starting the operator and a run that restarts the members of an etcd cluster under load.";
+    const RUN: &str =
+        "2. Starting the operator and a run that restarts and kills the members of an etcd cluster under load.";
     let directory = workspace::target().join("demo");
     let log = directory.join("operator.log");
     let (mut results, kubeconfig, removal) = if let Some(context) = options.context {

@@ -18,7 +18,7 @@ use crate::{
     image::{self, ImageSpec},
     kubectl::Kubectl,
     operator::Operator,
-    raft, workspace,
+    operator_image, raft, workspace,
 };
 
 /// Example with one or more runs.
@@ -42,7 +42,9 @@ pub const EXAMPLES: &[Example] = &[
         name: "etcd-rolling-restart",
         namespace: "etcd-soak",
         runs: single_run,
-        options: |_, _| Ok(Vec::new()),
+        options: |cluster, _| {
+            cluster.load_image(&operator_image::for_tests()?).map(|()| vec![operator_image::option()])
+        },
         prepare: prepare_etcd,
         results: etcd_results,
     },
@@ -242,6 +244,8 @@ fn etcd_results(_: &Kubectl, finished: &[FinishedRun]) -> Result<ExampleResults>
         "cyclesPassed": run.records.iter().filter(|record| record["outcome"] == "Succeeded").count(),
         "lostWrites": lost as u64,
         "keysVerified": sum("keysVerified") as u64,
+        "requests": run.status["loads"][0]["requests"],
+        "failedRequests": run.status["loads"][0]["failures"],
         "seconds": (run.seconds * 10.0).round() / 10.0,
         "records": run.records.len(),
     });
@@ -271,9 +275,10 @@ pub fn run_etcd_on(cluster: &ExistingCluster, log: &Path) -> Result<ExampleResul
     let etcd = ImageSpec::new("localhost/etcd:demo").file(&crate::tools::path("etcd")?, "bin/etcd", 0o755);
     cluster.load_image(&image::build(&etcd)?)?;
     cluster.load_image(&ledger_image()?)?;
+    cluster.load_image(&operator_image::for_tests()?)?;
     kubectl.apply(&workspace::read("examples/etcd-rolling-restart/etcd.yaml")?.replace("/etcd:1", "/etcd:demo"))?;
     wait_for_etcd(kubectl)?;
-    let operator = Operator::start(kubectl, log, &["--watch-namespace=etcd-soak".into()])?;
+    let operator = Operator::start(kubectl, log, &["--watch-namespace=etcd-soak".into(), operator_image::option()])?;
     let run = execute_run(kubectl, "etcd-soak", "examples/etcd-rolling-restart/soakrun.yaml")?;
     operator.stop()?;
     etcd_results(kubectl, &[run])

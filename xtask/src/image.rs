@@ -65,8 +65,11 @@ impl ImageSpec {
 
     /// Adds the libraries that a program or another library loads.
     pub fn libraries(mut self, binary: &Path) -> Result<Self> {
-        // Each line is `NAME => PATH (ADDRESS)`, or `PATH (ADDRESS)` for the loader.
-        for library in output("ldd", &[binary])?.split_whitespace().filter(|word| word.starts_with('/')) {
+        // Each line is `NAME => PATH (ADDRESS)`, or `PATH (ADDRESS)` for the loader. A path with `..` is that of a library that comes with the
+        // binary, and belongs next to it.
+        for library in
+            output("ldd", &[binary])?.split_whitespace().filter(|word| word.starts_with('/') && !word.contains("/../"))
+        {
             self = self.file(Path::new(library), library.trim_start_matches('/'), 0o755);
         }
         Ok(self)

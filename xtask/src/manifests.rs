@@ -13,11 +13,12 @@ use serde_json::{Value, json};
 
 use crate::{
     cluster::Running,
-    example::text,
+    example::{self, text},
     image::{self, ImageSpec},
     kubectl::Kubectl,
+    load_images,
     operator::Operator,
-    toxiproxy, workspace,
+    operator_image, toxiproxy, workspace,
 };
 
 /// Name of the benchmark.
@@ -47,17 +48,23 @@ struct Defect {
     found_by: &'static str,
 }
 
-const SOAKS: [Soak; 4] = [
+/// Returns a manifest that restarts nginx under load.
+const fn restarts(name: &'static str, system: &'static [&'static str]) -> Soak {
+    const NO_SLEEP: Defect =
+        Defect { name: "no-sleep", changes: &[("{preStop: {sleep: {seconds: 5}}}", "{}")], found_by: "errors" };
     Soak {
-        name: "restarts",
-        system: &["shop"],
+        name,
+        system,
         start: |namespace, manifest| namespace.kubectl.apply(manifest),
         verify: verify_restarts,
-        defects: &[
-            Defect { name: "downtime", changes: &[("maxUnavailable: 0", "maxUnavailable: 2")], found_by: "errors" },
-            Defect { name: "slow-start", changes: &[("START_SECONDS=0", "START_SECONDS=31")], found_by: "recovery" },
-        ],
-    },
+        defects: &[NO_SLEEP],
+    }
+}
+
+const SOAKS: [Soak; 6] = [
+    restarts("restarts", &["web"]),
+    restarts("restarts-k6", &["web"]),
+    restarts("restarts-locust", &["web", "locustfile"]),
     Soak {
         name: "nightly",
         system: &["shop"],
@@ -126,6 +133,8 @@ fn load_images(cluster: &Running) -> Result<()> {
         0o755,
     );
     cluster.load_image(&image::build(&controller)?)?;
+    cluster.load_image(&operator_image::for_tests()?)?;
+    load_images::load_all(cluster)?;
     cluster.load_image(&toxiproxy::build()?)
 }
 
@@ -148,7 +157,8 @@ impl Bench {
     fn execute(&self, soak: &Soak, defect: Option<&Defect>) -> Result<()> {
         let name = format!("shop-{}-{}", soak.name, defect.map_or("healthy", |defect| defect.name));
         let log = log_directory().join(format!("{name}.log"));
-        let operator = Operator::spawn(&self.operator, &self.kubectl, &log, &[format!("--watch-namespace={name}")])?;
+        let options = [format!("--watch-namespace={name}"), operator_image::option()];
+        let operator = Operator::spawn(&self.operator, &self.kubectl, &log, &options)?;
         // An interrupted benchmark leaves its namespaces behind.
         let delete = || self.kubectl.run(&["delete", "namespace", &name, "--ignore-not-found", "--timeout=5m"]);
         delete()?;
@@ -217,7 +227,7 @@ impl Namespace<'_> {
 }
 
 fn verify_restarts(namespace: &Namespace<'_>) -> Result<()> {
-    let deployment = namespace.kubectl.json(&["get", "deployment", "shop"])?;
+    let deployment = namespace.kubectl.json(&["get", "deployment", "web"])?;
     let revision = &deployment["metadata"]["annotations"]["deployment.kubernetes.io/revision"];
     ensure!(revision == "11", "the Deployment must be restarted ten times, but has revision {revision}");
     Ok(())
@@ -253,11 +263,11 @@ fn verify_faults(namespace: &Namespace<'_>) -> Result<()> {
     let log = namespace.run_log("faults")?;
     verify_injected(&log, "kill-pod", &[2, 4, 6])?;
     verify_injected(&log, "latency", &[3, 6])?;
-    let is_slow = |cycle: &u64| {
-        let samples = log.iter().filter(|line| line["type"] == "Sample" && line["cycle"] == *cycle);
-        2 * samples.clone().filter(|sample| sample["mean"].as_f64() >= Some(200.0)).count() > samples.count()
-    };
-    let slow: Vec<u64> = (1..=6).filter(is_slow).collect();
+    let status = &namespace.kubectl.json(&["get", "soakruns.soak.dev", "faults"])?["status"];
+    let records = example::records(&namespace.kubectl, namespace.name, "faults", "cycle", status)?;
+    let is_slow = |record: &&Value| record["loads"][0]["total"]["p50Seconds"].as_f64() >= Some(0.2);
+    let mut slow: Vec<u64> = records.iter().filter(is_slow).filter_map(|record| record["cycle"].as_u64()).collect();
+    slow.sort_unstable();
     ensure!(slow == [3, 6], "most requests must take 200 ms in cycles [3, 6], but did in {slow:?}");
     Ok(())
 }

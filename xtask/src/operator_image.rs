@@ -12,6 +12,11 @@ use crate::{
 /// Name of the image.
 pub const REFERENCE: &str = "localhost/soak-operator:dev";
 
+/// Returns the option with which an operator outside of the cluster uses the image for helpers and workers.
+pub fn option() -> String {
+    format!("--helper-image={REFERENCE}")
+}
+
 /// Builds the image from the development build, and returns the path of the OCI archive.
 pub fn for_tests() -> Result<PathBuf> {
     build(ImageSpec::new(REFERENCE).program(&workspace::binary("soak-operator")?, "soak-operator")?)

@@ -13,7 +13,7 @@ use clap::ValueEnum;
 use serde_json::{Value, json};
 
 use crate::{
-    audit, ci_soak,
+    audit, bench, ci_soak,
     cluster::{self, Running},
     faults, generate, hub_switchover, linters, load_images, operator_image, text, tools, toxiproxy, workspace,
 };
@@ -23,7 +23,7 @@ const CLUSTER: &str = "test";
 /// Cluster for the fault campaign.
 const CAMPAIGN_CLUSTER: &str = "faulty";
 /// Long tests, which mostly wait. They run at the same time as the others.
-const LONG_TESTS: [&str; 5] = ["consistency::", "crash::", "lifecycle::", "object_store::", "many_cycles::"];
+const LONG_TESTS: [&str; 6] = ["consistency::", "crash::", "lifecycle::", "loads::", "object_store::", "many_cycles::"];
 /// Attacks on an operator that watches all namespaces. No other test can run at the same time.
 const EXCLUSIVE_TESTS: &str = "neighbor::";
 /// Tests that run at the same time in each of the two processes. They mostly wait, so there can be more than cores.
@@ -103,6 +103,7 @@ fn all(options: &Options) -> Result<()> {
     let programs = thread::spawn(|| {
         tools::build(&[tools::CONTROL_PLANE, tools::NODE, &TOOLS].concat())?;
         tools::prometheus()?;
+        tools::k6()?;
         tools::debian("chromium")
     });
     lint()?;
@@ -114,6 +115,7 @@ fn all(options: &Options) -> Result<()> {
         part("coverage", audit::coverage)?;
     }
     manifests(None)?;
+    part("accuracy of loads", bench::check_load_accuracy)?;
     with_cluster(CLUSTER, options, |cluster| {
         let environment = environment(cluster)?;
         part("tests on a cluster", || on_cluster(&environment))?;

@@ -42,6 +42,7 @@ const TOOLS: &[Tool] = &[
     tool("coredns", "coredns", "."),
     tool("kwok", "kwok", "sigs.k8s.io/kwok/cmd/kwok"),
     tool("helm", "helm", "helm.sh/helm/v4/cmd/helm"),
+    tool("vegeta", "vegeta", "github.com/tsenart/vegeta/v12"),
     tool("versitygw", "versitygw", "github.com/versity/versitygw/cmd/versitygw"),
     tool("toxiproxy-server", "toxiproxy", "github.com/Shopify/toxiproxy/v2/cmd/server"),
 ];
@@ -68,6 +69,8 @@ const PREBUILT_KUBERNETES: &str = "1.34.3";
 const PREBUILT_HELM: &str = "4.2.0";
 /// Version of k6 on conda-forge.
 const K6: &str = "1.2.3";
+/// Version of oha on crates.io.
+const OHA: &str = "1.17.0";
 
 /// Version of Kubernetes that this process installs from conda-forge. If it is unset, Kubernetes is built from source.
 static KUBERNETES: OnceLock<String> = OnceLock::new();
@@ -247,6 +250,19 @@ pub fn nginx() -> Result<PathBuf> {
 /// Returns the path of k6.
 pub fn k6() -> Result<PathBuf> {
     install_from_conda("k6", K6, "k6")
+}
+
+/// Returns the path of oha. Builds it if it is missing.
+pub fn oha() -> Result<PathBuf> {
+    let prefix = cache().join(format!("bin/oha-{OHA}"));
+    let binary = prefix.join("bin/oha");
+    if !binary.exists() {
+        eprintln!("building oha");
+        let (root, package) = (format!("--root={}", prefix.display()), format!("oha@{OHA}"));
+        // It asks for a newer compiler than it needs.
+        workspace::run("cargo", &["install", "--quiet", "--ignore-rust-version", &root, &package], &[])?;
+    }
+    Ok(binary)
 }
 
 /// Returns the path of a file in a Debian package. Unpacks the package into the cache, because installing it would start a service.

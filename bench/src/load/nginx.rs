@@ -1,0 +1,84 @@
+//! nginx as one process on loopback, whose access log counts the requests.
+
+use std::{
+    fs,
+    net::{SocketAddr, TcpListener, TcpStream},
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+    thread,
+    time::Duration,
+};
+
+use anyhow::{Context, Result, ensure};
+
+/// Running server. Dropping it kills the process.
+pub struct Nginx {
+    child: Child,
+    address: SocketAddr,
+    log: PathBuf,
+}
+
+impl Nginx {
+    pub fn start(program: &Path, directory: &Path) -> Result<Self> {
+        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let temporary = ["client_body", "fastcgi", "proxy", "scgi", "uwsgi"].map(|it| format!("{it}_temp_path {it};"));
+        let config = format!(
+            "daemon off; master_process off; pid pid; events {{ worker_connections 4096; }}
+            http {{
+                {} log_format dot '.'; access_log access.log dot; keepalive_requests 100000000;
+                server {{ listen {address} backlog=4096; return 200 ok; }}
+            }}",
+            temporary.concat()
+        );
+        let log = directory.join("access.log");
+        fs::write(directory.join("nginx.conf"), config)?;
+        fs::write(&log, "")?;
+        let mut command = Command::new(program);
+        command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(directory).stdin(Stdio::null());
+        let server = Self { child: command.spawn().context("failed to start nginx")?, address, log };
+        let is_listening = (0..600).any(|_| {
+            thread::sleep(Duration::from_millis(50));
+            TcpStream::connect(address).is_ok()
+        });
+        ensure!(is_listening, "nginx did not listen on {address} within 30 s");
+        Ok(server)
+    }
+
+    pub fn url(&self) -> String {
+        format!("http://{}/", self.address)
+    }
+
+    /// Returns the result of `send`, and the number of requests that the server has answered in the meantime.
+    pub fn count<T>(&self, send: impl FnOnce() -> Result<T>) -> Result<(T, u64)> {
+        let before = self.logged_requests()?;
+        Ok((send()?, self.logged_requests()? - before))
+    }
+
+    /// Returns the number of lines in the log, once it has stopped growing. nginx logs a request after it has sent the response.
+    fn logged_requests(&self) -> Result<u64> {
+        let mut bytes = None;
+        loop {
+            let current = fs::metadata(&self.log)?.len();
+            if bytes.replace(current) == Some(current) {
+                return Ok(current / ".\n".len() as u64);
+            }
+            thread::sleep(Duration::from_millis(300));
+        }
+    }
+
+    /// Stops the process for some time.
+    pub fn stall(&self, duration: Duration) -> Result<()> {
+        let signal = |name: &str| Command::new("kill").args([name, &self.child.id().to_string()]).status();
+        signal("-STOP")?;
+        thread::sleep(duration);
+        signal("-CONT")?;
+        Ok(())
+    }
+}
+
+impl Drop for Nginx {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}

@@ -1,0 +1,81 @@
+//! Runs a worker as a process, and merges its ticks.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    io::{BufRead, BufReader},
+    process::{Command, Stdio},
+    time::Duration,
+};
+
+use anyhow::{Context, Result, ensure};
+
+use super::Options;
+use soak_analysis::load::{Tally, Tick};
+use soak_load::config::{Config, Generator, Http, Request, Tls};
+
+/// Results of a worker.
+#[derive(Default)]
+pub struct Report {
+    pub requests: Tally,
+    /// Highest resident memory in megabytes (10^6 bytes).
+    pub megabytes: f64,
+}
+
+/// Returns the built-in generator with the defaults of a load.
+pub fn built_in(url: String, rate: u32) -> Generator {
+    Generator::Http(Box::new(Http {
+        rate,
+        stages: Vec::new(),
+        requests: vec![Request { name: "home".into(), weight: 1, method: "GET".into(), url, ..Request::default() }],
+        variables: BTreeMap::new(),
+        auth: None,
+        tls: Tls::default(),
+        is_http2: false,
+        timeout: Duration::from_secs(10),
+        max_in_flight: 1_000,
+        connection_lifetime: Duration::from_secs(30),
+    }))
+}
+
+/// Runs a worker until it ends, and passes each tick to `observe`.
+pub fn run(
+    options: &Options,
+    generator: Generator,
+    duration: Option<Duration>,
+    mut observe: impl FnMut(&Tick) -> Result<()>,
+) -> Result<Report> {
+    let config = Config {
+        worker: 0,
+        workers: 1,
+        origin: None,
+        duration,
+        repeats: false,
+        has_worked: false,
+        names: Vec::new(),
+        deadline_file: None,
+        generator,
+    };
+    let path = options.directory.join("worker.json");
+    fs::write(&path, serde_json::to_vec(&config)?)?;
+    let mut child = Command::new(&options.operator).arg("load").arg(path).stdout(Stdio::piped()).spawn()?;
+    let mut report = Report::default();
+    for line in BufReader::new(child.stdout.take().context("stdout is piped")?).lines() {
+        let Some(tick) = line?.strip_prefix(Tick::PREFIX).map(serde_json::from_str::<Tick>).transpose()? else {
+            continue;
+        };
+        report.requests.merge(&tick.total());
+        report.megabytes = peak_megabytes(child.id()).unwrap_or(report.megabytes);
+        observe(&tick)?;
+    }
+    let status = child.wait()?;
+    ensure!(status.success(), "the worker failed with {status}");
+    Ok(report)
+}
+
+/// Returns `None` if the process has ended.
+fn peak_megabytes(pid: u32) -> Option<f64> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let kibibytes: f64 = status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()?;
+    Some(kibibytes * 1024.0 / 1e6)
+}
