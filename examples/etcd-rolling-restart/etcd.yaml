@@ -8,6 +8,7 @@ metadata:
   name: etcd-soak
   labels:
     pod-security.kubernetes.io/enforce: baseline
+    soak.dev/injection: allowed
 ---
 apiVersion: v1
 kind: PersistentVolume
@@ -71,6 +72,16 @@ spec:
   ports:
     - {name: client, port: 2379}
     - {name: peer, port: 2380}
+---
+# Clients reach only the members that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: etcd-client
+  namespace: etcd-soak
+spec:
+  selector: {app.kubernetes.io/name: etcd}
+  ports: [{name: client, port: 2379}]
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -163,11 +174,14 @@ metadata:
   name: etcd-soak
   namespace: etcd-soak
 rules:
-  # Pods of the steps.
+  # Pods of the steps and of the load, and the members that the fault kills.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [create, get, delete, patch]
-  # Log excerpts of failed steps.
+    verbs: [create, get, list, delete, patch]
+  - apiGroups: [soak.dev]
+    resources: [failureinjections]
+    verbs: [create, get, list, watch, patch, delete]
+  # Results of the load, and log excerpts of failed steps.
   - apiGroups: [""]
     resources: [pods/log]
     verbs: [get]

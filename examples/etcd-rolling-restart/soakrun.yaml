@@ -1,4 +1,5 @@
-# Each cycle restarts the three members of etcd one after the other during writes, and verifies that no acknowledged write was lost.
+# Each cycle restarts the three members of etcd one after the other during writes, kills two of them at once, and verifies that no
+# acknowledged write was lost. A load of reads shows what clients notice.
 apiVersion: soak.dev/v1alpha1
 kind: SoakRun
 metadata:
@@ -14,6 +15,13 @@ spec:
     - {name: image, value: "localhost/etcd-ledger:1"}
     - {name: endpoints, value: "etcd-0.etcd.etcd-soak.svc:2379,etcd-1.etcd.etcd-soak.svc:2379,etcd-2.etcd.etcd-soak.svc:2379"}
     - {name: ledger, value: /ledger/ledger.jsonl}
+  loads:
+    - name: reads
+      rate: 50
+      http:
+        timeout: 1s
+        requests:
+          - {name: read, method: POST, url: "http://etcd-client:2379/v3/kv/range", body: '{"key": "c29haw=="}'}
   phases:
     - name: preflight
       timeout: 3m
@@ -57,6 +65,16 @@ spec:
           wait:
             objectRef: {apiVersion: apps/v1, kind: StatefulSet, name: etcd}
             successCondition: ready(object)
+    - name: crash
+      steps:
+        - name: lose-quorum
+          inject:
+            template:
+              target: {selector: {matchLabels: {app.kubernetes.io/name: etcd}}, count: 2}
+              podKill: {force: true}
+              recovery:
+                objectRef: {apiVersion: apps/v1, kind: StatefulSet, name: etcd}
+                successCondition: ready(object)
     - name: verify
       timeout: 3m
       steps:
@@ -67,4 +85,7 @@ spec:
             image: "${params.image}"
             args: [verify, --endpoints, "${params.endpoints}", --ledger, "${params.ledger}"]
             template: *with-ledger
-  criteria: {minSuccessRate: "1"}
+  criteria:
+    minSuccessRate: "1"
+    checks:
+      - {name: outage, metric: steps.lose-quorum.outputs.failingSeconds, statistic: Max, max: 2m}

@@ -5,11 +5,11 @@ metadata: {name: faults}
 spec:
   serviceAccountName: soak
   cycles: 6
-  monitors:
+  loads:
     - name: shop
-      interval: 2s                # also the timeout of a request
+      rate: 20
       http:
-        service: {name: proxy, port: 8080}
+        requests: [{name: home, url: "http://proxy:8080/"}]
   phases:
     - name: serve
       steps:
@@ -35,4 +35,4 @@ spec:
           attributes: {latency: 200}
   criteria:
     checks:
-      - {name: errors, metric: monitors.shop, statistic: FailureRate, max: "5%"}
+      - {name: errors, metric: loads.shop, statistic: FailureRate, max: "5%"}

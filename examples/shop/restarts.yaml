@@ -1,34 +1,28 @@
-# Restarts the shop ten times under HTTP checks.
+# Restarts nginx ten times under load, and fails if users would notice.
 apiVersion: soak.dev/v1alpha1
 kind: SoakRun
 metadata: {name: restarts}
 spec:
   serviceAccountName: soak
   cycles: 10
-  cooldown: 10s
-  monitors:
-    - name: shop
-      interval: 2s                # also the timeout of a request
+  loads:
+    - name: web
+      workers: 2
+      rate: 200
       http:
-        service: {name: shop, port: 8080}
+        requests: [{name: home, url: "http://web/"}]
   phases:
     - name: restart
       steps:
         - name: restart
           patch:
-            objectRef: {apiVersion: apps/v1, kind: Deployment, name: shop}
-            patch:
-              spec:
-                template:
-                  metadata:
-                    annotations: {restarted-by: "${run.uid}-${run.attempt}-${cycle.number}"}
+            objectRef: {apiVersion: apps/v1, kind: Deployment, name: web}
+            patch: {spec: {template: {metadata: {annotations: {restarted-by: "${run.uid}-${run.attempt}-${cycle.number}"}}}}}
         - name: recovered
-          timeout: 2m
           wait:
-            objectRef: {apiVersion: apps/v1, kind: Deployment, name: shop}
+            objectRef: {apiVersion: apps/v1, kind: Deployment, name: web}
             successCondition: ready(object)
   criteria:
-    earlyStop: WhenSettled
     checks:
-      - {name: errors, metric: monitors.shop, statistic: FailureRate, max: "1%"}
+      - {name: errors, metric: loads.web, statistic: FailureRate, max: "0.1%"}
       - {name: recovery, metric: phases.restart, statistic: Max, max: 30s}

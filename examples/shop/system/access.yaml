@@ -8,7 +8,8 @@ kind: Role
 metadata: {name: soak}
 rules:
   - {apiGroups: [""], resources: [services/proxy], verbs: [get]}
-  - {apiGroups: [""], resources: [pods], verbs: [get, list, delete]}
+  - {apiGroups: [""], resources: [pods], verbs: [create, get, list, patch, delete]}
+  - {apiGroups: [""], resources: [pods/log], verbs: [get]}
   - {apiGroups: [""], resources: [configmaps], verbs: [list, watch, patch]}
   - {apiGroups: [apps], resources: [deployments], verbs: [get, list, watch, patch]}
   - {apiGroups: [soak.dev], resources: [failureinjections], verbs: [create, get, list, watch, patch, delete]}
