@@ -83,7 +83,9 @@ pub fn run(options: &Options) -> Result<()> {
         eprintln!("building the release");
         // With only one of the packages, dependencies would have other features and be built again.
         let build = ["build", "--quiet", "--profile=dist", "--package=soak-bench", "--package=soak-operator"];
-        workspace::run("cargo", &build, &[])?;
+        // In `load`, only the worker is measured.
+        let only_operator = (names == [LOAD]).then_some("--bin=soak-operator");
+        workspace::run("cargo", &[&build, only_operator.as_slice()].concat(), &[])?;
     }
     let cluster = if uses_cluster {
         let cluster = cluster::up(&cluster::Options::named(&options.cluster))?;
@@ -123,6 +125,11 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
         (NEIGHBOR, Some(cluster)) => {
             return Ok(at_most(NEIGHBOR, "neighborSlowdown", suite::attack_neighbor(cluster)?, 1.1));
         }
+        (LOAD, _) => {
+            let mut command = load_command(&workspace::target().join("dist/soak-operator"))?;
+            command.arg("--compare-with").args([tools::path("vegeta")?, tools::oha()?, tools::debian("wrk")?]);
+            return last_line(command);
+        }
         (manifests::NAME, Some(cluster)) => return manifests::run(cluster, options.manifest.as_deref()),
         _ => {}
     }
@@ -142,14 +149,10 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             .arg("--directory")
             .arg(workspace::target().join("bench-report"));
     }
-    if name == LOAD {
-        add_load_options(&mut command, &release.join("soak-operator"))?;
-        command.arg("--compare-with").args([tools::path("vegeta")?, tools::oha()?, tools::debian("wrk")?]);
-    }
     if let Some(runs) = options.runs.filter(|_| needs_cluster(name)) {
         command.args(["--runs", &runs.to_string()]);
     }
-    if let Some(cycles) = options.cycles.filter(|_| ![VERDICTS, REPORT, LOAD].contains(&name)) {
+    if let Some(cycles) = options.cycles.filter(|_| ![VERDICTS, REPORT].contains(&name)) {
         command.args(["--cycles", &cycles.to_string()]);
     }
     last_line(command)
@@ -161,17 +164,16 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
 ///
 /// Returns an error if they differ.
 pub fn check_load_accuracy() -> Result<()> {
-    let mut command = Command::new(workspace::binary("soak-bench")?);
-    add_load_options(command.arg(LOAD), &workspace::binary("soak-operator")?)?;
-    let missed = &last_line(command)?["missed"];
+    let missed = &last_line(load_command(&workspace::binary("soak-operator")?)?)?["missed"];
     ensure!(*missed == json!([]), "wrong results: {missed}");
     Ok(())
 }
 
-fn add_load_options(command: &mut Command, operator: &Path) -> Result<()> {
-    command.arg("--operator").arg(operator).arg("--nginx").arg(tools::nginx()?).arg("--k6").arg(tools::k6()?);
+fn load_command(operator: &Path) -> Result<Command> {
+    let mut command = Command::new(workspace::binary("soak-bench")?);
+    command.arg(LOAD).arg("--operator").arg(operator).arg("--nginx").arg(tools::nginx()?).arg("--k6").arg(tools::k6()?);
     command.arg("--directory").arg(workspace::target().join("bench-load"));
-    Ok(())
+    Ok(command)
 }
 
 /// Runs `soak-bench`, and returns its results.
