@@ -99,7 +99,7 @@ spec:
                           description: Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
                           type: boolean
                         manifest:
-                          description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`.
+                          description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                       required:
@@ -488,7 +488,7 @@ spec:
                                 description: Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
                                 type: boolean
                               manifest:
-                                description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`.
+                                description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             required:
@@ -3127,7 +3127,7 @@ spec:
                                 description: Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
                                 type: boolean
                               manifest:
-                                description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`.
+                                description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             required:
@@ -3516,7 +3516,7 @@ spec:
                                       description: Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
                                       type: boolean
                                     manifest:
-                                      description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`.
+                                      description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                   required:
@@ -4766,7 +4766,7 @@ spec:
                           description: Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
                           type: boolean
                         manifest:
-                          description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`.
+                          description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                       required:
@@ -5155,7 +5155,7 @@ spec:
                                 description: Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
                                 type: boolean
                               manifest:
-                                description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`.
+                                description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             required:

@@ -48,12 +48,19 @@ struct Page<'a> {
 impl Page<'_> {
     /// Adds the example and the table of an object's fields, followed by the objects in it. `example` is that of the enclosing object.
     fn add_object(&mut self, path: &str, schema: &Value, example: &str) -> Result<()> {
-        let Some(fields) = schema["properties"].as_object().filter(|fields| !fields.is_empty()) else { return Ok(()) };
-        let _ = write!(self.text, "\n## `{path}`\n\n");
+        let fields = schema["properties"].as_object().filter(|fields| !fields.is_empty());
         let own_example = self.example(path);
+        if fields.is_none() && own_example.is_none() {
+            return Ok(());
+        }
+        let _ = write!(self.text, "\n## `{path}`\n\n");
         if let Some(example) = &own_example {
             let _ = write!(self.text, "```yaml\n{example}```\n\n");
         }
+        let Some(fields) = fields else {
+            let _ = writeln!(self.text, "{}", describe(schema));
+            return Ok(());
+        };
         let example = own_example.as_deref().unwrap_or(example);
         self.text.push_str("| Field | Type | Description |\n| --- | --- | --- |\n");
         let required: Vec<&str> =
@@ -61,7 +68,9 @@ impl Page<'_> {
         let mut objects = Vec::new();
         for (name, field) in fields {
             let (type_name, object) = type_of(field);
-            let inner = inner_path(path, name, field);
+            // An object without a schema, such as a `load` step, can still have an example.
+            let with_example = || Some(format!("{path}.{name}")).filter(|it| self.example(it).is_some());
+            let inner = inner_path(path, name, field).or_else(with_example);
             let described = inner.as_deref().map(described_path);
             let title = match &described {
                 Some(described) => format!("[`{name}`](#{})", anchor(described)),

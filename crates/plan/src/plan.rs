@@ -263,8 +263,7 @@ impl Plan {
         let mut clusters = ClusterPlans::parse(spec)?;
         let mut names = references::KnownNames::new(&parameters, Some((&clusters, monitors)), spec)?;
         let rules = names.rules.clone();
-        let setup = parse_section(SETUP, setup, "spec.setup", false, &mut names)?;
-        names.finish_setup();
+        let setup = parse_setup(setup, &mut names)?;
         let run_loads = loads::parse_run_loads(loads, &names)?;
         let mut phases = parse_phases(phases, &mut names)?;
         injections::add(injections, &mut phases, &names)?;
@@ -375,8 +374,7 @@ impl Plan {
 pub(super) fn check_template(spec: &SoakRunSpec, parameters: &BTreeMap<String, String>) -> Result<(), PlanError> {
     check_step_count(steps_with_paths(spec).map(|(step, _)| count_parts(step)).sum())?;
     let mut names = references::KnownNames::new(parameters, None, spec)?;
-    parse_section(SETUP, &spec.setup, "spec.setup", false, &mut names)?;
-    names.finish_setup();
+    parse_setup(&spec.setup, &mut names)?;
     loads::parse_run_loads(&spec.loads, &names)?;
     parse_phases(&spec.phases, &mut names)?;
     parse_section(CLEANUP, &spec.cleanup, "spec.cleanup", true, &mut names)?;
@@ -465,6 +463,12 @@ fn check_required_fields(spec: &SoakRunSpec) -> Result<(), PlanError> {
         return Err(PlanError::new("spec.cycles", "cycles or duration is required"));
     }
     Ok(())
+}
+
+fn parse_setup(steps: &[Step], names: &mut references::KnownNames) -> Result<Option<PhasePlan>, PlanError> {
+    let setup = parse_section(SETUP, steps, "spec.setup", false, names)?;
+    names.finish_setup();
+    Ok(setup)
 }
 
 fn parse_section(

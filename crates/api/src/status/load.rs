@@ -138,7 +138,7 @@ pub struct Activation {
     pub paused_at: Option<DateTime<Utc>>,
     /// Whether the workers have started again after a suspension.
     pub was_paused: bool,
-    /// Whether all workers have reported, the load works and the warm-up is over.
+    /// Whether all workers have reported, the load works and the warm-up has ended.
     pub is_ready: bool,
     /// Reason why the load is not ready, or why a worker is missing.
     pub message: String,

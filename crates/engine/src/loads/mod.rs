@@ -50,7 +50,7 @@ impl View {
     }
 }
 
-/// What the run wants from a load.
+/// Requested state of a load.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Demand {
     Send,

@@ -169,10 +169,10 @@ fn invalid_reference_is_found_before_run_starts() {
         ),
         (
             json!({
-                "setup": [{"name": "a", "pod": {"image": "x"}}],
-                "phases": [{"name": "p", "steps": [{"name": "s", "pod": {"image": "${steps.a.state}"}}]}],
+                "phases": [{"name": "p", "steps": [{"name": "a", "pod": {"image": "x"}}]}],
+                "cleanup": [{"name": "s", "pod": {"image": "${steps.a.state}"}}],
             }),
-            "spec.phases[0].steps[0].pod.image",
+            "spec.cleanup[0].pod.image",
             "steps.a: no such step runs before this one (available: none)",
         ),
         (

@@ -50,7 +50,7 @@ fn objects_of_list_are_applied_in_order_and_deleted() {
     for (step, expected) in [
         (install(json!([])), "spec.setup[0].apply.manifest.items: a List must have at least one object"),
         (install(json!([object("one"), object("${typo}")])), "spec.setup[0].apply.manifest.items[1].metadata.name"),
-        (json!({"name": "all", "parallel": [install(json!([object("one")]))]}), "give it a step of its own"),
+        (json!({"name": "all", "parallel": [install(json!([object("one")]))]}), "put it into a separate step"),
     ] {
         let error = parse(json!({"setup": [step]})).map(drop).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");

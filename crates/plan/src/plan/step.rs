@@ -303,7 +303,7 @@ pub(super) fn parse_step(
     }
     if matches!(&action, Action::Apply(apply) if apply.items().is_some()) {
         let problem =
-            "a List can't be in a parallel group, a step with forEach or another List; give it a step of its own";
+            "a List can't be in a parallel group, a step with forEach or another List; put it into a separate step";
         return Err(PlanError::new(format!("{field}.apply.manifest"), problem));
     }
     let constants = action.check_constants();

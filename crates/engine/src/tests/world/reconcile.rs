@@ -117,12 +117,10 @@ impl World {
             }
             Effect::StartStep(key) => self.start_step(&key),
             Effect::StopStep(key) => {
-                let now = self.now;
-                let Some(pod) = self.pods.get_mut(&pod_name(&key)) else { return false };
-                if pod.stopped_at.is_some() {
+                let Some(pod) = self.pods.get_mut(&pod_name(&key)).filter(|it| it.stopped_at.is_none()) else {
                     return false;
-                }
-                pod.stopped_at = Some(now);
+                };
+                pod.stopped_at = Some(self.now);
             }
             Effect::DeletePod { name, cluster: target, .. } => {
                 let Some(pod) = self.pods.remove(&name) else { return false };

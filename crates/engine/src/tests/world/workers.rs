@@ -6,6 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::World;
 use soak_analysis::load::{End, Tally, Tick, cause};
+use soak_api::status::{Activation, LoadStatus};
 use soak_plan::{WorkerObservation, WorkerState};
 
 /// Number of requests that a worker sends per second.
@@ -50,8 +51,8 @@ impl World {
 
     pub(super) fn run_worker(&mut self, number: u32) {
         let status = self.status();
-        let has_worker = |load: &&soak_api::status::LoadStatus| {
-            load.activation.iter().flat_map(|it| it.workers()).any(|worker| worker.number == number)
+        let has_worker = |load: &&LoadStatus| {
+            load.activation.iter().flat_map(Activation::workers).any(|worker| worker.number == number)
         };
         let load = status.loads.iter().find(has_worker).expect("the status is stored before a worker starts");
         let duration = self.plan().loads.iter().find(|plan| plan.name == load.name).unwrap().duration;
