@@ -29,7 +29,7 @@ use tracing::{error, info, warn};
 
 use crate::{
     controller::{CACHES, Leadership, Operator, OperatorSettings, abort_all},
-    telemetry::{self, Health, LogFormat, Metrics, server},
+    telemetry::{self, Health, LogFormat, Metrics, Traces, server},
 };
 use soak_actions::{
     faults::{HelperSettings, InjectionLimits},
@@ -96,6 +96,9 @@ pub struct Options {
     /// Maximum number of worker pods of one load.
     #[arg(long, env = "SOAK_LOAD_MAX_WORKERS", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=256))]
     load_max_workers: u32,
+    /// URL of an OpenTelemetry collector that receives the spans of runs over HTTP, such as `http://collector.monitoring:4318`. If absent, the operator exports no spans.
+    #[arg(long, env = "SOAK_OTLP_ENDPOINT")]
+    otlp_endpoint: Option<String>,
     #[command(flatten)]
     networks: NetworkOptions,
     #[command(flatten)]
@@ -254,6 +257,8 @@ impl HelperOptions {
 /// Reason why the operator failed to start or stopped without a signal.
 #[derive(Debug, thiserror::Error)]
 enum StartError {
+    #[error("--otlp-endpoint: {0}")]
+    Traces(String),
     #[error(
         "failed to load the cluster configuration: {0}; set KUBECONFIG or run the operator in a pod with a service account"
     )]
@@ -388,7 +393,8 @@ fn run_with_low_priority(work: &mut (dyn FnMut() + Send)) {
     });
 }
 
-async fn run(mut options: Options) -> Result<(), StartError> {
+/// Returns a value that becomes true at SIGTERM or SIGINT.
+fn watch_signals() -> Result<watch::Receiver<bool>, StartError> {
     let (stop, stopped) = watch::channel(false);
     let mut terminate = signal(SignalKind::terminate()).map_err(StartError::Signals)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(StartError::Signals)?;
@@ -400,6 +406,11 @@ async fn run(mut options: Options) -> Result<(), StartError> {
         info!("received a signal; shutting down");
         let _ = stop.send(true);
     });
+    Ok(stopped)
+}
+
+async fn run(mut options: Options) -> Result<(), StartError> {
+    let stopped = watch_signals()?;
     let stop_requested = || {
         let mut stopped = stopped.clone();
         async move {
@@ -446,6 +457,12 @@ async fn run(mut options: Options) -> Result<(), StartError> {
             instance,
             concurrency: options.max_concurrent_reconciles,
             max_workers: options.load_max_workers,
+            traces: options
+                .otlp_endpoint
+                .filter(|it| !it.is_empty())
+                .map(|it| Traces::start(&it))
+                .transpose()
+                .map_err(StartError::Traces)?,
             own_namespace: own_namespace.clone(),
             namespace: watched,
             networks: networks.clone(),
@@ -459,6 +476,7 @@ async fn run(mut options: Options) -> Result<(), StartError> {
             },
         };
         tokio::spawn(soak_net::clock::detect_pauses());
+        let traces = settings.traces.clone();
         let operator = Operator::start(client, settings, metrics, health).await.map_err(StartError::Api)?;
         info!(version = env!("CARGO_PKG_VERSION"), "operator started");
         let lost = leadership.as_ref().map(Leadership::wait_until_lost);
@@ -472,6 +490,9 @@ async fn run(mut options: Options) -> Result<(), StartError> {
             () = operator.run(stop_requested()) => Ok(()),
             () = lost => Err(StartError::LeaseLost),
         };
+        if let Some(traces) = traces {
+            traces.flush().await;
+        }
         if let Some(leadership) = leadership {
             leadership.resign().await;
         }

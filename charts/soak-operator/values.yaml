@@ -150,6 +150,25 @@ metrics:
     interval: 30s
     # Labels of the ServiceMonitor, by which Prometheus selects it.
     labels: {}
+  prometheusRule:
+    # Whether to create a PrometheusRule with the alerts. Requires the CRDs of the Prometheus Operator.
+    enabled: false
+    # Labels of the PrometheusRule, by which Prometheus selects it.
+    labels: {}
+    # Address of the page with the runbooks. The default is its path in the repository of the operator.
+    runbookURL: docs/runbooks.md
+  dashboards:
+    # Whether to create a ConfigMap for each Grafana dashboard.
+    enabled: false
+    # Namespace of the ConfigMaps. Defaults to the namespace of the release.
+    namespace: ""
+    # Labels of the ConfigMaps, by which the sidecar of Grafana selects them.
+    labels: {grafana_dashboard: "1"}
+
+tracing:
+  # URL of an OpenTelemetry collector that receives the spans of runs over HTTP, such as http://collector.monitoring:4318. If
+  # empty, the operator exports no spans.
+  endpoint: ""
 
 healthProbe:
   # Port for the probes of the kubelet. It must differ from metrics.port.

@@ -263,6 +263,11 @@ impl RunCache {
         self.inner.lock().monitors.as_ref().map(|monitors| monitors.observations(&[])).unwrap_or_default()
     }
 
+    /// Returns the latest samples of the monitors, if they are running. See [`Monitors::latest_samples`].
+    pub fn latest_samples(&self) -> Option<Vec<(String, f64, f64)>> {
+        self.inner.lock().monitors.as_ref().map(|monitors| monitors.latest_samples())
+    }
+
     /// Requests an evaluation of a monitor.
     pub fn evaluate_monitor(&self, name: &str, after: DateTime<Utc>) {
         if let Some(monitors) = &self.inner.lock().monitors {

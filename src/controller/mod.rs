@@ -95,6 +95,8 @@ pub struct OperatorSettings {
     pub stores: soak_net::results::StoreSettings,
     /// Maximum number of workers of a load.
     pub max_workers: u32,
+    /// Receiver of the spans of runs. Unset if traces are off.
+    pub traces: Option<crate::telemetry::Traces>,
     /// Settings for failure injections.
     pub faults: soak_actions::faults::FaultSettings,
 }
@@ -114,6 +116,7 @@ pub(crate) struct ControllerContext {
     events: events::EventRecorder,
     metrics: Metrics,
     health: Health,
+    traces: Option<crate::telemetry::Traces>,
     wakeups: Wakeups<SoakRun>,
     kubernetes_version: parking_lot::Mutex<String>,
     step_settings: soak_actions::steps::StepSettings,
@@ -165,11 +168,13 @@ impl Operator {
             client,
             metrics,
             health,
+            traces: settings.traces.clone(),
             wakeups,
             step_settings: soak_actions::steps::StepSettings {
                 networks: settings.networks.clone(),
                 helper_image: settings.faults.helper_image.clone(),
                 max_workers: Some(settings.max_workers),
+                is_traced: settings.traces.is_some(),
             },
         };
         Ok(Self { ctx: Arc::new(ctx), injection_wakeups, settings })
@@ -268,6 +273,11 @@ async fn update_run_gauges(store: Store<CachedRun>, ctx: Arc<ControllerContext>)
         let runs = store.state();
         for run in &runs {
             *counts.entry(run.phase().as_str()).or_default() += 1;
+            // A sample that changes no alert causes no reconcile.
+            let cache = run.meta().uid.as_ref().and_then(|uid| ctx.caches.0.lock().get(uid).cloned());
+            if let Some(samples) = cache.and_then(|cache| cache.latest_samples()) {
+                ctx.metrics.set_monitors(&run.namespace().unwrap_or_default(), &run.name_any(), &samples);
+            }
         }
         ctx.metrics.set_runs(&counts);
         if is_synced {

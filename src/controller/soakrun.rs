@@ -196,6 +196,7 @@ async fn reconcile_run(
             plan,
             missing,
             cache,
+            schedule: cached.schedule().map_or("", |(name, _)| name),
             stored_spec: (!Arc::ptr_eq(&run, &stored)).then(|| stored.spec.clone()),
             spec_changed,
             run,
@@ -216,6 +217,8 @@ struct RunReconciler<'a> {
     /// Describes the template or permission without which the run has no plan.
     missing: Option<ObjectEvent>,
     cache: &'a Arc<RunCache>,
+    /// Name of the schedule that controls the run, or an empty string.
+    schedule: &'a str,
     /// Run with the status of the last decision.
     run: Arc<SoakRun>,
     /// Spec on the API server, if `run` has that of a template or of the active run attempt instead.
@@ -293,6 +296,10 @@ impl RunReconciler<'_> {
         Ok(Action::Requeue(Duration::ZERO))
     }
 
+    fn metrics(&self) -> run_metrics::RunMetrics<'_> {
+        run_metrics::RunMetrics::new(&self.ctx.metrics, &self.plan, &self.run, self.schedule)
+    }
+
     /// Returns the time of the next reconcile.
     fn requeue(&self, wake_at: Option<DateTime<Utc>>, decided_at: Instant) -> Action {
         let Self { ctx, run, cache, .. } = self;
@@ -360,7 +367,12 @@ impl RunReconciler<'_> {
                     "phase changed"
                 );
             }
-            run_metrics::record_transition(&self.ctx.metrics, &self.plan, &self.run, &before, after);
+            self.metrics().record_transition(&before, after);
+            if let Some(traces) = &self.ctx.traces {
+                traces.record_transition(&self.run, self.plan.as_deref().ok(), &before, after);
+            }
+        } else if let Some(status) = &self.run.status {
+            self.metrics().restore(status);
         }
         for event in self.events.drain(..) {
             self.ctx.events.record(self.run.object_ref(&()), event);

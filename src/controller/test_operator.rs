@@ -56,6 +56,7 @@ pub async fn start_with_networks<F: Future<Output = Parts> + Send>(
     });
     let settings = OperatorSettings {
         max_workers: 64,
+        traces: None,
         instance: "test".into(),
         concurrency: 1,
         namespace: None,

@@ -1,25 +1,59 @@
 //! Metrics with all families, for the reference and for tests.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, UNIX_EPOCH},
+use std::{collections::BTreeMap, time::Duration};
+
+use chrono::DateTime;
+
+use super::{ErrorClass, Metrics, RunState, ScheduleState, StatusWrite, Timed};
+use soak_api::{
+    monitor::{AlertPolicy, Severity},
+    status::{
+        Alert, AlertState, Alerts, CheckResult, CheckStatus, ChecksState, Evidence, LoadStatus, Outcome, SoakRunStatus,
+    },
 };
 
-use super::{ErrorClass, Metrics, ScheduleState, StatusWrite};
-use soak_api::status::LoadStatus;
+fn status() -> SoakRunStatus {
+    let at = DateTime::from_timestamp(1_700_000_000, 0);
+    let check = CheckResult {
+        status: CheckStatus { name: "latency".into(), outcome: Outcome::Failed, message: String::new() },
+        evidence: Evidence { value: Some(0.4), max: Some(0.3), ..Evidence::default() },
+    };
+    let alert = Alert {
+        monitor: "pods".into(),
+        alert: "Restarted".into(),
+        subject: "shop-0".into(),
+        severity: Severity::Critical,
+        policy: AlertPolicy::FailRun,
+        state: AlertState::Firing,
+        since: at.unwrap_or_default(),
+        fired_at: at,
+        clear_since: None,
+        resolved_at: None,
+        cause: String::new(),
+    };
+    SoakRunStatus {
+        started_at: at,
+        finished_at: at,
+        succeeded_at: at,
+        last_outputs: [("p99Millis".to_owned(), 12.5)].into(),
+        checks: Some(Box::new(ChecksState { results: vec![check], ..ChecksState::default() })),
+        alerts: Some(Alerts { items: vec![alert], ..Alerts::default() }),
+        loads: vec![LoadStatus { name: "shop".into(), ..LoadStatus::default() }],
+        ..SoakRunStatus::default()
+    }
+}
 
 impl Metrics {
     /// Returns metrics with at least one series in each family. Families without series are not exported.
     pub fn example() -> Self {
         let (namespace, run) = ("team-a", "switchover");
         let metrics = Self::new("1.2.3");
+        metrics.set_run(namespace, run, RunState { status: &status(), schedule: "nightly", faults: &["kill"] });
+        metrics.set_monitors(namespace, run, &[("memory".into(), 1e6, 2e6)]);
         metrics.record_cycle(namespace, run, "Succeeded");
-        metrics.record_cycle_success(namespace, run, UNIX_EPOCH + Duration::from_secs(1_700_000_000));
-        metrics.set_current_cycle(namespace, run, 2);
-        metrics.observe_phase(namespace, run, "activation", Duration::from_secs(61));
-        metrics.set_outputs(namespace, run, [("p99Millis", 12.5), ("broken", f64::NAN)]);
-        metrics.set_loads(namespace, run, &[LoadStatus { name: "shop".into(), ..LoadStatus::default() }]);
-        metrics.set_alerts_firing(namespace, run, "Critical", 1);
+        for timed in [Timed::Cycle, Timed::Phase("activation"), Timed::Step("restore"), Timed::Recovery("kill")] {
+            metrics.observe(namespace, run, timed, Some(61.0));
+        }
         metrics.record_alert(namespace, run, "Critical");
         let time = Some(1_700_000_000.0);
         let schedule = ScheduleState {
@@ -28,10 +62,11 @@ impl Metrics {
             next_schedule: time,
             active: 1,
             consecutive_failures: 0,
+            last_verdict: Some("Succeeded"),
         };
         metrics.set_schedule(namespace, "nightly", schedule);
         metrics.set_runs(&BTreeMap::from([("Running", 1), ("Succeeded", 3)]));
-        metrics.record_step_failure("pod", "Timeout");
+        metrics.record_step_failure(namespace, run, "pod", "Timeout");
         metrics.observe_reconcile(Duration::from_millis(3));
         metrics.record_reconcile_error(ErrorClass::Conflict);
         metrics.record_status_write(StatusWrite::Ok);

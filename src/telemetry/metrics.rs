@@ -4,10 +4,7 @@
 //! `soak_dropped_metric_updates_total` counts the updates above a limit, so that users can distinguish "nothing happened" from
 //! "not exported".
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use prometheus::{
     Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
@@ -15,7 +12,9 @@ use prometheus::{
 };
 
 use super::{
-    run_series::{RunSeries, Update},
+    families,
+    run_series::{RunSeries, Timed, Update},
+    run_state::RunState,
     schedule_series::{ScheduleSeries, ScheduleState},
 };
 use soak_api::names;
@@ -45,15 +44,16 @@ pub struct Limits {
     pub runs: usize,
     /// Schedules that have their own series.
     pub schedules: usize,
+    /// Histograms of one run for its phases, for its steps, and for its faults.
     pub phases_per_run: usize,
-    pub outputs_per_run: usize,
-    /// Phase histograms of all runs. With 19 lines each, they are the largest part of the response.
+    /// Phase histograms of all runs. With 19 lines each, they are the largest part of the response. All other histograms can have a
+    /// quarter as many lines, and so can the series of checks, alerts, faults and loads.
     pub histograms: usize,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { runs: 1_000, schedules: 1_000, phases_per_run: 64, outputs_per_run: 32, histograms: 8_000 }
+        Self { runs: 1_000, schedules: 1_000, phases_per_run: 64, histograms: 8_000 }
     }
 }
 
@@ -251,60 +251,45 @@ impl Metrics {
         severities: &[&'static str],
         steps: impl IntoIterator<Item = (&'static str, &'static str)>,
     ) {
-        self.update(namespace, run, &Update::Started(outcomes, severities));
+        let outcomes = outcomes.iter().map(|outcome| (families::CYCLES_TOTAL, Some(*outcome)));
+        let severities = severities.iter().map(|severity| (families::ALERTS_FIRED, Some(*severity)));
+        for (family, label) in outcomes.chain(severities).chain([(families::STEP_FAILURES, None)]) {
+            self.update(namespace, run, Update::Count(family, label, 0.0));
+        }
         for (kind, reason) in steps {
             self.step_failures.with_label_values(&[kind, reason]);
         }
     }
 
+    /// Replaces the series that follow from the status of a run. Its other series can be updated only after this.
+    pub fn set_run(&self, namespace: &str, run: &str, state: RunState<'_>) {
+        self.update(namespace, run, Update::State(state));
+    }
+
+    /// Replaces the name, the lowest and the highest latest sample of the monitors of a run.
+    pub fn set_monitors(&self, namespace: &str, run: &str, monitors: &[(String, f64, f64)]) {
+        // This repeats every few seconds, and `set_run` has counted a run beyond the limit.
+        let _ = self.run_series.update(namespace, run, Update::Monitors(monitors));
+    }
+
     /// Counts a finished cycle by outcome.
     pub fn record_cycle(&self, namespace: &str, run: &str, outcome: &'static str) {
-        self.update(namespace, run, &Update::CycleEnded(outcome));
+        self.update(namespace, run, Update::Count(families::CYCLES_TOTAL, Some(outcome), 1.0));
     }
 
-    /// Sets the time at which the last successful cycle finished.
-    pub fn record_cycle_success(&self, namespace: &str, run: &str, at: SystemTime) {
-        let seconds = at.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
-        self.update(namespace, run, &Update::LastSuccess(seconds));
-    }
-
-    /// Sets the number of the current cycle.
-    pub fn set_current_cycle(&self, namespace: &str, run: &str, cycle: u32) {
-        self.update(namespace, run, &Update::CurrentCycle(f64::from(cycle)));
-    }
-
-    /// Records the duration of a phase of a cycle.
-    pub fn observe_phase(&self, namespace: &str, run: &str, phase: &str, took: Duration) {
-        self.update(namespace, run, &Update::Phase(phase, took.as_secs_f64()));
-    }
-
-    /// Replaces the series of the loads of a run.
-    pub fn set_loads(&self, namespace: &str, run: &str, loads: &[soak_api::status::LoadStatus]) {
-        self.update(namespace, run, &Update::Loads(loads));
-    }
-
-    /// Replaces the outputs of a run with those of the last cycle. Values that are not finite are ignored.
-    pub fn set_outputs<'a>(&self, namespace: &str, run: &str, outputs: impl IntoIterator<Item = (&'a str, f64)>) {
-        self.run_series.clear_outputs(namespace, run);
-        for (output, value) in outputs {
-            if value.is_finite() {
-                self.update(namespace, run, &Update::Output(output, value));
-            }
-        }
-    }
-
-    /// Sets the number of firing alerts with a severity.
-    pub fn set_alerts_firing(&self, namespace: &str, run: &str, severity: &'static str, count: u32) {
-        self.update(namespace, run, &Update::AlertsFiring(severity, f64::from(count)));
+    /// Records the duration of a part of a run. Without a duration, only starts its histogram at 0.
+    pub fn observe(&self, namespace: &str, run: &str, timed: Timed<'_>, seconds: Option<f64>) {
+        self.update(namespace, run, Update::Observe(timed, seconds));
     }
 
     /// Counts an alert that has started to fire.
     pub fn record_alert(&self, namespace: &str, run: &str, severity: &'static str) {
-        self.update(namespace, run, &Update::AlertFired(severity));
+        self.update(namespace, run, Update::Count(families::ALERTS_FIRED, Some(severity), 1.0));
     }
 
     /// Counts a failed step attempt.
-    pub fn record_step_failure(&self, kind: &'static str, reason: &str) {
+    pub fn record_step_failure(&self, namespace: &str, run: &str, kind: &'static str, reason: &str) {
+        self.update(namespace, run, Update::Count(families::STEP_FAILURES, None, 1.0));
         let label = names::reason::ALL.iter().find(|(name, _)| *name == reason).map_or(OTHER, |(name, _)| *name);
         self.step_failures.with_label_values(&[kind, label]).inc();
     }
@@ -389,7 +374,7 @@ impl Metrics {
         TextEncoder::new().encode_to_string(&self.registry.gather())
     }
 
-    fn update(&self, namespace: &str, run: &str, update: &Update<'_>) {
+    fn update(&self, namespace: &str, run: &str, update: Update<'_>) {
         if self.run_series.update(namespace, run, update).is_err() {
             self.dropped.inc();
         }

@@ -1,6 +1,7 @@
 use std::collections::BTreeMap;
 
 use super::*;
+use soak_api::status::{RunPhase, SoakRunStatus};
 
 /// Line of the text format.
 #[derive(Debug)]
@@ -65,12 +66,29 @@ fn value(found: &Exposition, name: &str, labels: &[(&str, &str)]) -> Option<f64>
         .map(|s| s.value)
 }
 
+fn set_status(metrics: &Metrics, namespace: &str, run: &str, status: &SoakRunStatus) {
+    metrics.set_run(namespace, run, RunState { status, schedule: "", faults: &[] });
+}
+
+fn set_cycle(metrics: &Metrics, namespace: &str, run: &str, cycle: u32) {
+    let mut status = SoakRunStatus::default();
+    status.cycles.completed = cycle;
+    set_status(metrics, namespace, run, &status);
+}
+
+fn set_outputs(metrics: &Metrics, outputs: &[(&str, f64)]) {
+    let last_outputs = outputs.iter().map(|(name, value)| ((*name).to_owned(), *value)).collect();
+    set_status(metrics, "ns", "run", &SoakRunStatus { last_outputs, ..SoakRunStatus::default() });
+}
+
+fn observe_phase(metrics: &Metrics, namespace: &str, run: &str, phase: &str) {
+    set_cycle(metrics, namespace, run, 1);
+    metrics.observe(namespace, run, Timed::Phase(phase), Some(1.0));
+}
+
 fn record_run(metrics: &Metrics, namespace: &str, run: &str) {
+    observe_phase(metrics, namespace, run, "activation");
     metrics.record_cycle(namespace, run, "Succeeded");
-    metrics.record_cycle_success(namespace, run, UNIX_EPOCH + Duration::from_secs(1_700_000_000));
-    metrics.set_current_cycle(namespace, run, 2);
-    metrics.observe_phase(namespace, run, "activation", Duration::from_secs(61));
-    metrics.set_outputs(namespace, run, [("p99Millis", 12.5), ("broken", f64::NAN)]);
 }
 
 #[test]
@@ -79,10 +97,11 @@ fn all_metrics_are_exported() {
     let run = [("namespace", "team-a"), ("run", "switchover")];
     assert_eq!(value(&found, "soak_runs", &[("phase", "Succeeded")]), Some(3.0));
     assert_eq!(value(&found, "soak_cycles_total", &[run[0], run[1], ("outcome", "Succeeded")]), Some(1.0));
-    assert_eq!(value(&found, "soak_run_current_cycle", &run), Some(2.0));
+    assert_eq!(value(&found, "soak_run_info", &[("run_namespace", "team-a"), ("schedule", "nightly")]), Some(1.0));
+    assert_eq!(value(&found, "soak_check_threshold", &[("check", "latency"), ("bound", "max")]), Some(0.3));
+    assert_eq!(value(&found, "soak_alert_firing", &[("monitor", "pods"), ("alert", "Restarted")]), Some(1.0));
     assert_eq!(value(&found, "soak_run_last_success_timestamp_seconds", &run), Some(1_700_000_000.0));
     assert_eq!(value(&found, "soak_step_output", &[("output", "p99Millis")]), Some(12.5));
-    assert_eq!(value(&found, "soak_step_output", &[("output", "broken")]), None);
     assert_eq!(value(&found, "soak_phase_duration_seconds_sum", &[("phase", "activation")]), Some(61.0));
     for (bound, count) in [("60", 0.0), ("120", 1.0), ("+Inf", 1.0)] {
         assert_eq!(value(&found, "soak_phase_duration_seconds_bucket", &[("le", bound)]), Some(count), "{bound}");
@@ -97,7 +116,7 @@ fn all_metrics_are_exported() {
     assert_eq!(value(&found, "soak_build_info", &[("version", "1.2.3")]), Some(1.0));
     assert_eq!(value(&found, "soak_injections_active", &[]), Some(2.0));
     assert_eq!(value(&found, "soak_injections_total", &[("phase", "Recovered")]), Some(1.0));
-    let sources = [include_str!("metrics.rs"), include_str!("run_series.rs"), include_str!("schedule_series.rs")];
+    let sources = [include_str!("metrics.rs"), include_str!("families.rs")];
     let names = regex::Regex::new("\"(soak_[a-z_]+)\"").expect("a valid expression");
     for name in sources.iter().flat_map(|source| names.captures_iter(source)).map(|name| name[1].to_owned()) {
         assert!(found.types.contains_key(&name), "Metrics::example() has no series of {name}");
@@ -144,8 +163,8 @@ fn removed_run_has_no_series() {
 #[test]
 fn runs_with_equal_concatenated_labels_have_separate_series() {
     let metrics = Metrics::new("1");
-    metrics.set_current_cycle("ab", "c", 1);
-    metrics.set_current_cycle("a", "bc", 2);
+    set_cycle(&metrics, "ab", "c", 1);
+    set_cycle(&metrics, "a", "bc", 2);
     let found = render(&metrics);
     assert_eq!(value(&found, "soak_run_current_cycle", &[("namespace", "ab"), ("run", "c")]), Some(1.0));
     assert_eq!(value(&found, "soak_run_current_cycle", &[("namespace", "a"), ("run", "bc")]), Some(2.0));
@@ -155,13 +174,13 @@ fn runs_with_equal_concatenated_labels_have_separate_series() {
 fn run_limit_holds_with_hundred_thousand_runs() {
     let metrics = Metrics::new("1");
     for run in 0..100_000 {
-        metrics.set_current_cycle("load", &format!("run-{run}"), 1);
+        set_cycle(&metrics, "load", &format!("run-{run}"), 1);
     }
     let found = render(&metrics);
     assert_eq!(found.samples.iter().filter(|s| s.name == "soak_run_current_cycle").count(), 500);
     assert_eq!(value(&found, "soak_dropped_metric_updates_total", &[]), Some(99_500.0));
     metrics.remove_run("load", "run-7");
-    metrics.set_current_cycle("load", "run-99999", 1);
+    set_cycle(&metrics, "load", "run-99999", 1);
     let found = render(&metrics);
     assert_eq!(
         value(&found, "soak_run_current_cycle", &[("run", "run-99999")]),
@@ -171,16 +190,46 @@ fn run_limit_holds_with_hundred_thousand_runs() {
 }
 
 #[test]
+fn new_run_replaces_oldest_finished_run_at_limit() {
+    let metrics = Metrics::with_limits("1", Limits { runs: 4, ..Limits::default() });
+    for (run, day) in [("tuesday", 2), ("monday", 1), ("wednesday", 3), ("sunday", 0)] {
+        let finished_at = chrono::DateTime::from_timestamp(day * 86_400, 0);
+        set_status(
+            &metrics,
+            "ns",
+            run,
+            &SoakRunStatus { phase: RunPhase::Failed, finished_at, ..SoakRunStatus::default() },
+        );
+    }
+    set_cycle(&metrics, "ns", "active", 1);
+    let found = render(&metrics);
+    let runs: Vec<_> =
+        found.samples.iter().filter(|it| it.name == "soak_run_info").map(|it| &it.labels["run"]).collect();
+    assert!(runs.len() == 2 && ["active", "wednesday"].iter().all(|run| runs.iter().any(|it| it == run)), "{runs:?}");
+}
+
+#[test]
+fn details_of_runs_are_limited() {
+    let metrics = Metrics::with_limits("1", Limits { histograms: 80, ..Limits::default() });
+    let faults: Vec<String> = (0..256).map(|number| format!("fault-{number}")).collect();
+    let faults: Vec<&str> = faults.iter().map(String::as_str).collect();
+    metrics.set_run("ns", "run", RunState { status: &SoakRunStatus::default(), schedule: "", faults: &faults });
+    let found = render(&metrics);
+    assert_eq!(found.samples.iter().filter(|it| it.name == "soak_run_fault_active").count(), 190);
+    assert_eq!(value(&found, "soak_dropped_metric_updates_total", &[]), Some(1.0));
+}
+
+#[test]
 fn tenant_does_not_hide_metrics_of_others() {
     let metrics = Metrics::new("1");
     for number in 0..1_000 {
         let run = format!("run-{number}");
         for phase in 0..16 {
-            metrics.observe_phase("attacker", &run, &format!("phase-{phase}"), Duration::from_secs(1));
+            observe_phase(&metrics, "attacker", &run, &format!("phase-{phase}"));
         }
         metrics.set_schedule("attacker", &run, ScheduleState::default());
     }
-    metrics.observe_phase("victim", "nightly", "test", Duration::from_secs(1));
+    observe_phase(&metrics, "victim", "nightly", "test");
     metrics.set_schedule("victim", "nightly", ScheduleState::default());
     let found = render(&metrics);
     for name in ["soak_phase_duration_seconds_count", "soak_schedule_active_runs"] {
@@ -189,30 +238,27 @@ fn tenant_does_not_hide_metrics_of_others() {
 }
 
 #[test]
-fn phases_outputs_and_histograms_are_limited() {
+fn phases_and_histograms_are_limited() {
     let metrics = Metrics::with_limits("1", Limits { histograms: 200, ..Limits::default() });
     for n in 0..80 {
         for run in ["one", "two"] {
-            metrics.observe_phase("ns", run, &format!("phase-{n}"), Duration::from_secs(1));
+            observe_phase(&metrics, "ns", run, &format!("phase-{n}"));
         }
     }
-    let names: Vec<_> = (0..40).map(|n| format!("output{n}")).collect();
-    metrics.set_outputs("ns", "one", names.iter().map(|name| (name.as_str(), 1.0)));
     let found = render(&metrics);
     let count = |name: &str| found.samples.iter().filter(|s| s.name == name).count();
     assert_eq!(count("soak_phase_duration_seconds_count"), 100);
-    assert_eq!(count("soak_step_output"), 32);
-    assert_eq!(value(&found, "soak_dropped_metric_updates_total", &[]), Some(60.0 + 8.0));
+    assert_eq!(value(&found, "soak_dropped_metric_updates_total", &[]), Some(60.0));
     metrics.remove_run("ns", "one");
-    metrics.observe_phase("ns", "three", "p", Duration::from_secs(1));
+    observe_phase(&metrics, "ns", "three", "p");
     assert!(value(&render(&metrics), "soak_phase_duration_seconds_count", &[("run", "three")]).is_some());
 }
 
 #[test]
 fn outputs_of_previous_cycle_are_removed() {
     let metrics = Metrics::new("1");
-    metrics.set_outputs("ns", "run", [("a", 1.0), ("b", 1.0)]);
-    metrics.set_outputs("ns", "run", [("b", 2.0)]);
+    set_outputs(&metrics, &[("a", 1.0), ("b", 1.0)]);
+    set_outputs(&metrics, &[("b", 2.0)]);
     let found = render(&metrics);
     assert_eq!(value(&found, "soak_step_output", &[("output", "a")]), None);
     assert_eq!(value(&found, "soak_step_output", &[("output", "b")]), Some(2.0));
@@ -223,9 +269,9 @@ fn outputs_of_previous_cycle_are_removed() {
 fn unknown_reasons_do_not_hide_known_ones() {
     let metrics = Metrics::new("1");
     for number in 0..1_000 {
-        metrics.record_step_failure("pod", &format!("Reason{number}"));
+        metrics.record_step_failure("ns", "run", "pod", &format!("Reason{number}"));
     }
-    metrics.record_step_failure("pod", "Timeout");
+    metrics.record_step_failure("ns", "run", "pod", "Timeout");
     let found = render(&metrics);
     for (reason, count) in [(OTHER, 1_000.0), ("Timeout", 1.0)] {
         assert_eq!(value(&found, "soak_step_failures_total", &[("reason", reason)]), Some(count));
@@ -246,7 +292,7 @@ fn phase_without_runs_is_not_exported() {
 #[test]
 fn label_values_are_escaped() {
     let metrics = Metrics::new("1");
-    metrics.set_outputs("ns", "run", [("odd\"\\\nname", 1.0)]);
+    set_outputs(&metrics, &[("odd\"\\\nname", 1.0)]);
     assert_eq!(value(&render(&metrics), "soak_step_output", &[("output", "odd\"\\\nname")]), Some(1.0));
 }
 

@@ -1,15 +1,21 @@
-//! Metrics, health and log lines of the operator. This module doesn't depend on the controllers.
+//! Metrics, traces, health and log lines of the operator. This module doesn't depend on the controllers.
 
 mod example;
+mod families;
 pub mod health;
-mod load_series;
 pub mod logging;
 pub mod metrics;
 mod run_series;
+mod run_state;
 mod schedule_series;
 pub mod server;
+mod spans;
+mod traces;
 
 pub use health::{Health, Report};
 pub use logging::{LogFormat, LoggingError};
 pub use metrics::{ErrorClass, Limits, Metrics, StatusWrite};
+pub use run_series::Timed;
+pub use run_state::{RunState, timestamp};
 pub use schedule_series::ScheduleState;
+pub use traces::Traces;

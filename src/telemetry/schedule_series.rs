@@ -1,23 +1,22 @@
-//! Metrics that have series for each schedule. See `run_series` for the reason why they don't use the vectors of the
-//! `prometheus` crate.
+//! Series of all schedules, within their limit.
 
 use std::{
-    collections::{BTreeMap, HashMap, btree_map::Entry},
+    collections::{BTreeMap, btree_map::Entry},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use prometheus::{
     core::{Collector, Desc},
-    proto::{MetricFamily, MetricType},
+    proto::MetricFamily,
 };
 
 use super::{
+    families::{self, Exposition, LimitExceeded, Sample},
     metrics::Limits,
-    run_series::{LimitExceeded, family, sample},
 };
 use soak_net::fair::{FairPermit, FairSemaphore};
 
-const LABELS: [&str; 2] = ["namespace", "schedule"];
+const LABEL: &str = "schedule";
 
 /// State of a schedule. Times are in seconds since 1970.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -32,33 +31,23 @@ pub struct ScheduleState {
     pub active: u32,
     /// Number of consecutive runs that did not succeed.
     pub consecutive_failures: u32,
+    /// Final phase of the run that finished last.
+    pub last_verdict: Option<&'static str>,
 }
 
 impl ScheduleState {
-    /// Returns the values in the order of [`FAMILIES`].
-    fn values(&self) -> [Option<f64>; FAMILIES.len()] {
-        let Self { last_schedule, last_success, next_schedule, active, consecutive_failures } = *self;
-        [last_schedule, last_success, next_schedule, Some(active.into()), Some(consecutive_failures.into())]
+    fn samples(self) -> impl Iterator<Item = Sample> {
+        let numbers = [
+            (families::SCHEDULE_LAST, self.last_schedule),
+            (families::SCHEDULE_LAST_SUCCESS, self.last_success),
+            (families::SCHEDULE_NEXT, self.next_schedule),
+            (families::SCHEDULE_ACTIVE, Some(self.active.into())),
+            (families::SCHEDULE_FAILURES, Some(self.consecutive_failures.into())),
+        ];
+        let verdict = self.last_verdict.map(|verdict| families::SCHEDULE_VERDICT.sample(&[verdict], 1.0));
+        numbers.into_iter().filter_map(|(family, value)| Some(family.sample(&[], value?))).chain(verdict)
     }
 }
-
-/// Names and descriptions. The names follow the metrics of kube-state-metrics for `CronJob`.
-const FAMILIES: [(&str, &str); 5] = [
-    (
-        "soak_schedule_last_schedule_timestamp_seconds",
-        "Scheduled time of the latest run of a schedule, in seconds since 1970.",
-    ),
-    (
-        "soak_schedule_last_success_timestamp_seconds",
-        "Time at which the latest successful run of a schedule finished, in seconds since 1970.",
-    ),
-    (
-        "soak_schedule_next_schedule_timestamp_seconds",
-        "Next scheduled time of a schedule, in seconds since 1970. It is in the past while a due run does not exist.",
-    ),
-    ("soak_schedule_active_runs", "Number of runs of a schedule that have not finished."),
-    ("soak_schedule_consecutive_failures", "Number of consecutive runs of a schedule that did not succeed."),
-];
 
 /// States by the namespace and the name of their schedule.
 type Schedules = BTreeMap<(String, String), (ScheduleState, FairPermit)>;
@@ -68,17 +57,13 @@ type Schedules = BTreeMap<(String, String), (ScheduleState, FairPermit)>;
 pub(super) struct ScheduleSeries {
     schedules: Arc<Mutex<Schedules>>,
     permits: FairSemaphore,
-    descs: Arc<[Desc; FAMILIES.len()]>,
+    descs: Arc<[Desc]>,
 }
 
 impl ScheduleSeries {
     pub(super) fn new(limits: Limits) -> Self {
-        let desc = |(name, help): (&str, &str)| {
-            Desc::new(name.to_owned(), help.to_owned(), LABELS.map(str::to_owned).to_vec(), HashMap::new())
-                .expect("names and labels are valid constants")
-        };
-        let permits = FairSemaphore::new(limits.schedules);
-        Self { schedules: Arc::default(), permits, descs: Arc::new(FAMILIES.map(desc)) }
+        let descs = families::FOR_SCHEDULES.iter().map(|family| family.describe(LABEL)).collect();
+        Self { schedules: Arc::default(), permits: FairSemaphore::new(limits.schedules), descs }
     }
 
     fn lock(&self) -> MutexGuard<'_, Schedules> {
@@ -111,15 +96,10 @@ impl Collector for ScheduleSeries {
     }
 
     fn collect(&self) -> Vec<MetricFamily> {
-        let schedules = self.lock();
-        let of = |index: usize| {
-            let samples = schedules.iter().filter_map(|((namespace, schedule), (state, _))| {
-                let labels = [(LABELS[0], namespace.as_str()), (LABELS[1], schedule.as_str())];
-                Some(sample(MetricType::GAUGE, state.values()[index]?, &labels))
-            });
-            let (name, help) = FAMILIES[index];
-            family(name, help, MetricType::GAUGE, samples.collect())
-        };
-        (0..FAMILIES.len()).filter_map(of).collect()
+        let mut exposition = Exposition::default();
+        for ((namespace, schedule), (state, _)) in &*self.lock() {
+            state.samples().for_each(|sample| exposition.add(namespace, (LABEL, schedule), sample));
+        }
+        exposition.finish()
     }
 }

@@ -330,11 +330,11 @@ async fn failing_http_server_raises_alert_until_it_recovers() {
     namespace.delete().await;
 }
 
-/// Prometheus server that scrapes one address every second.
-struct Prometheus(Child, PathBuf);
+/// Prometheus server that scrapes one address every second. Like some scrapers, it overwrites the label `namespace`.
+pub struct Prometheus(Child, PathBuf);
 
 impl Prometheus {
-    fn start(port: u16, target: u16) -> Self {
+    pub fn start(port: u16, target: u16) -> Self {
         let program =
             env::var_os("SOAK_TEST_PROMETHEUS").map_or_else(|| PathBuf::from("/usr/bin/prometheus"), PathBuf::from);
         assert!(
@@ -344,7 +344,7 @@ impl Prometheus {
         let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("prometheus-{port}"));
         fs::create_dir_all(&directory).unwrap();
         let config = format!(
-            "global: {{scrape_interval: 1s}}\nscrape_configs:\n- job_name: svc\n  static_configs: [{{targets: ['127.0.0.1:{target}']}}]\n"
+            "global: {{scrape_interval: 1s}}\nscrape_configs:\n- job_name: svc\n  static_configs: [{{targets: ['127.0.0.1:{target}'], labels: {{namespace: operator}}}}]\n"
         );
         fs::write(directory.join("p.yml"), config).unwrap();
         let child = Command::new(program)

@@ -97,6 +97,7 @@ fn large_objects_of_one_tenant_do_not_fill_caches() {
             });
             let settings = OperatorSettings {
                 max_workers: 64,
+                traces: None,
                 instance: "test".into(),
                 concurrency: 8,
                 namespace: None,

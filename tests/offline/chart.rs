@@ -284,3 +284,23 @@ fn kustomize_images_change_every_image() {
     let deployment = one(&objects, "Deployment").to_string();
     assert!(deployment.contains("registry.example/soak:1.2") && !deployment.contains("localhost/"), "{deployment}");
 }
+
+#[test]
+fn chart_installs_alerts_dashboards_and_tracing_only_on_request() {
+    assert!(
+        render("soak", &[])
+            .iter()
+            .all(|it| it["kind"] != "PrometheusRule" && !it.to_string().contains("--otlp-endpoint"))
+    );
+    let values = "metrics.prometheusRule.enabled=true,metrics.prometheusRule.runbookURL=https://wiki.example/soak,\
+        metrics.dashboards.enabled=true,tracing.endpoint=http://collector:4318";
+    let objects = render("soak", &["--set", values]);
+    let rules = include_str!("../../dashboards/alerts.yaml").replace("docs/runbooks.md", "https://wiki.example/soak");
+    assert_eq!(one(&objects, "PrometheusRule")["spec"], serde_yaml_ng::from_str::<Value>(&rules).unwrap());
+    let maps = objects.iter().filter(|object| object["metadata"]["labels"]["grafana_dashboard"] == "1");
+    let dashboards = maps.flat_map(|map| map["data"].as_object().unwrap().values());
+    let ids: Vec<Value> =
+        dashboards.map(|it| serde_json::from_str::<Value>(it.as_str().unwrap()).unwrap()["uid"].take()).collect();
+    assert_eq!(ids, ["soak-nights", "soak-operator", "soak-run"]);
+    assert!(one(&objects, "Deployment").to_string().contains("--otlp-endpoint=http://collector:4318"));
+}

@@ -1,6 +1,10 @@
-//! Checks that the operator exports all metrics and labels that the dashboard and the alert rules use.
+//! Checks that the operator exports all metrics and labels that the dashboards and the alert rules use, and that the rules fire.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    env,
+    process::Command,
+};
 
 use regex::Regex;
 
@@ -41,13 +45,16 @@ fn check(expression: &str, exported: &BTreeMap<String, BTreeSet<String>>) {
 }
 
 #[test]
-fn dashboard_uses_all_exported_metrics() {
-    let dashboard: serde_json::Value =
-        serde_json::from_str(include_str!("../../dashboards/soak-operator.json")).unwrap();
+fn dashboards_use_all_exported_metrics() {
+    let dashboards = [
+        include_str!("../../dashboards/soak-nights.json"),
+        include_str!("../../dashboards/soak-operator.json"),
+        include_str!("../../dashboards/soak-run.json"),
+    ];
+    let dashboards = dashboards.map(|text| serde_json::from_str::<serde_json::Value>(text).unwrap());
     let exported = exported_metrics();
-    let panels = dashboard["panels"].as_array().unwrap();
-    let targets =
-        panels.iter().filter(|panel| panel["type"] != "row").map(|panel| panel["targets"].as_array().unwrap());
+    let panels = dashboards.iter().flat_map(|dashboard| dashboard["panels"].as_array().unwrap());
+    let targets = panels.map(|panel| panel["targets"].as_array().unwrap());
     let expressions: Vec<&str> = targets.flatten().map(|target| target["expr"].as_str().unwrap()).collect();
     for expression in &expressions {
         check(expression, &exported);
@@ -57,7 +64,7 @@ fn dashboard_uses_all_exported_metrics() {
         .keys()
         .filter(|name| !name.ends_with("_sum") && !name.ends_with("_count") && !shown.contains(name.as_str()))
         .collect();
-    assert!(hidden.is_empty(), "the dashboard does not show {hidden:?}");
+    assert!(hidden.is_empty(), "no dashboard shows {hidden:?}");
 }
 
 #[test]
@@ -67,5 +74,18 @@ fn alert_rules_use_exported_metrics() {
     for rule in rules["groups"][0]["rules"].as_array().unwrap() {
         check(rule["expr"].as_str().unwrap(), &exported);
         assert!(rule["annotations"]["action"].is_string(), "{} has no annotation `action`", rule["alert"]);
+        let name = rule["alert"].as_str().unwrap();
+        assert_eq!(rule["annotations"]["runbook_url"], format!("docs/runbooks.md#{}", name.to_lowercase()));
+        assert!(include_str!("../../docs/runbooks.md").contains(&format!("\n## {name}\n")), "{name} has no runbook");
+        assert!(include_str!("alerts.yaml").contains(name), "{name} has no test");
     }
+}
+
+#[test]
+fn alert_rules_fire_only_for_problems() {
+    let promtool =
+        env::var_os("SOAK_TEST_PROMTOOL").expect("SOAK_TEST_PROMTOOL is not set: run `cargo xtask test unit`");
+    let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/offline/alerts.yaml");
+    let output = Command::new(promtool).args(["test", "rules", tests]).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
 }

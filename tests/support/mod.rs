@@ -3,6 +3,7 @@
 
 pub mod browser;
 pub mod bucket;
+pub mod process;
 
 use std::{
     env,
@@ -298,6 +299,12 @@ impl Operator {
         Self::spawn(&namespace.name, &namespace.name, arguments, &kubeconfig())
     }
 
+    /// Starts an operator that serves its metrics on a known port.
+    pub fn start_with_metrics(namespace: &Namespace, port: u16, arguments: &[&str]) -> Self {
+        let address = format!("--metrics-bind-address=127.0.0.1:{port}");
+        Self::start_in_namespace(namespace, "soak-system", &[&[address.as_str()], arguments].concat())
+    }
+
     /// Starts an operator that uses another kubeconfig, such as one for a proxy.
     pub fn start_with_kubeconfig(namespace: &Namespace, kubeconfig: &Path) -> Self {
         Self::spawn(&namespace.name, &namespace.name, &[], kubeconfig)
@@ -319,8 +326,6 @@ impl Operator {
         let log = directory.join(format!("{own_namespace}-{:04x}.log", fastrand::u16(..)));
         let child = Command::new(env!("CARGO_BIN_EXE_soak-operator"))
             .args([
-                "--metrics-bind-address",
-                "127.0.0.1:0",
                 "--allowed-networks=127.0.0.0/8,::1/128",
                 "--watch-namespace",
                 watched_namespace,
@@ -328,6 +333,7 @@ impl Operator {
                 own_namespace,
             ])
             .args(arguments)
+            .env("SOAK_METRICS_BIND_ADDRESS", "127.0.0.1:0")
             .env("KUBECONFIG", kubeconfig)
             .stdin(Stdio::null())
             .stdout(Stdio::null())

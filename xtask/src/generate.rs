@@ -11,8 +11,9 @@ use serde_json::Value;
 
 use crate::{reference, workspace};
 
+const CHART_FILES: &str = "charts/soak-operator/files";
 /// Directories with copies of the CRDs. Neither Helm nor Kustomize reads files outside of its directory.
-const COPIES: [&str; 2] = ["charts/soak-operator/files", "deploy"];
+const COPIES: [&str; 2] = [CHART_FILES, "deploy"];
 
 /// Updates all outdated files. With `check`, only reports them.
 ///
@@ -62,6 +63,10 @@ fn files() -> Result<Vec<(PathBuf, String)>> {
     }
     let chart = reference::chart(&workspace::read("charts/soak-operator/values.yaml")?)?;
     let mut files = vec![(PathBuf::from("docs/reference/chart.md"), chart)];
+    for name in ["alerts.yaml", "soak-nights.json", "soak-operator.json", "soak-run.json"] {
+        let path = format!("dashboards/{name}");
+        files.push((PathBuf::from(CHART_FILES).join(&path), workspace::read(&path)?));
+    }
     for line in String::from_utf8(output.stdout)?.lines() {
         let file: Value = serde_json::from_str(line)?;
         let path = PathBuf::from(file["path"].as_str().context("a generated file has no path")?);

@@ -15,7 +15,9 @@ use serde_json::{Value, json};
 use crate::{
     audit, bench, ci_soak,
     cluster::{self, Running},
-    faults, generate, hub_switchover, linters, load_images, operator_image, text, tools, toxiproxy, workspace,
+    faults, generate, hub_switchover,
+    image::{self, ImageSpec},
+    linters, load_images, operator_image, text, tools, toxiproxy, workspace,
 };
 
 /// Cluster in which the tests run.
@@ -46,6 +48,8 @@ enum Group {
     Cluster,
     /// Waits that follow a write of the same run, with delayed watch events. The last line is JSON.
     Consistency,
+    /// Argo Rollouts and the OpenTelemetry Collector, which take minutes to build. Without a group, only `--all` includes them.
+    Integrations,
     /// Installation by the chart.
     Chart,
     /// Attacks by hostile tenants and servers. The last line is JSON.
@@ -90,6 +94,7 @@ pub fn run(options: &Options) -> Result<()> {
             println!("{}", last_json("cluster", "consistency::", &environment(cluster)?)?);
             Ok(())
         }),
+        Some(Group::Integrations) => with_cluster(CLUSTER, options, |cluster| integrations(cluster, filter)),
         Some(Group::Chart) => with_cluster(CLUSTER, options, |cluster| {
             run_tests("chart", &filter.into_iter().collect::<Vec<_>>(), &environment(cluster)?)
         }),
@@ -121,6 +126,7 @@ fn all(options: &Options) -> Result<()> {
         part("tests on a cluster", || on_cluster(&environment))?;
         part("attacks", || hostile(None, &environment))?;
         if options.all {
+            part("integrations", || integrations(cluster, None))?;
             part("CI soak", || ci_soak::run(cluster, None, None))?;
         }
         // The operator of the chart watches all namespaces, so no other test can run at the same time.
@@ -180,10 +186,25 @@ fn unit(filter: Option<&str>) -> Result<()> {
 fn manifests(filter: Option<&str>) -> Result<()> {
     part("manifests", || {
         tools::debian("lua5.1")?;
-        let environment =
-            [("SOAK_TEST_HELM", text(&tools::path("helm")?)), ("SOAK_TEST_KUBECTL", text(&tools::path("kubectl")?))];
+        let environment = [
+            ("SOAK_TEST_HELM", text(&tools::path("helm")?)),
+            ("SOAK_TEST_KUBECTL", text(&tools::path("kubectl")?)),
+            ("SOAK_TEST_PROMTOOL", text(&tools::prometheus()?.with_file_name("promtool"))),
+        ];
         run_tests("offline", &filter.into_iter().collect::<Vec<_>>(), &environment)
     })
+}
+
+fn integrations(cluster: &Running, filter: Option<&str>) -> Result<()> {
+    let kubectl = ImageSpec::new("localhost/kubectl:1").file(&cluster.kubectl, "bin/kubectl", 0o755);
+    cluster.load_image(&image::build(&kubectl)?)?;
+    let mut environment = environment(cluster)?;
+    environment.extend([
+        ("SOAK_TEST_ARGO_ROLLOUTS", text(&tools::path("rollouts-controller")?)),
+        ("SOAK_TEST_ARGO_ROLLOUTS_CRDS", text(&tools::argo_rollouts_crds()?)),
+        ("SOAK_TEST_OTELCOL", text(&tools::path("otelcol")?)),
+    ]);
+    run_tests("cluster", &["--ignored", &format!("integrations::{}", filter.unwrap_or_default())], &environment)
 }
 
 fn campaign(options: &Options) -> Result<()> {

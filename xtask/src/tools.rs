@@ -42,6 +42,8 @@ const TOOLS: &[Tool] = &[
     tool("coredns", "coredns", "."),
     tool("kwok", "kwok", "sigs.k8s.io/kwok/cmd/kwok"),
     tool("helm", "helm", "helm.sh/helm/v4/cmd/helm"),
+    tool("otelcol", "otelcol", "."),
+    tool("rollouts-controller", "argo-rollouts", "github.com/argoproj/argo-rollouts/cmd/rollouts-controller"),
     tool("vegeta", "vegeta", "github.com/tsenart/vegeta/v12"),
     tool("versitygw", "versitygw", "github.com/versity/versitygw/cmd/versitygw"),
     tool("toxiproxy-server", "toxiproxy", "github.com/Shopify/toxiproxy/v2/cmd/server"),
@@ -242,6 +244,16 @@ pub fn prometheus() -> Result<PathBuf> {
     debian_server("prometheus", "usr/bin/prometheus")
 }
 
+/// Returns the directory with the CRDs of Argo Rollouts.
+pub fn argo_rollouts_crds() -> Result<PathBuf> {
+    let mut go = Command::new("go");
+    go.args(["list", "-m", "-f={{.Dir}}", "github.com/argoproj/argo-rollouts"]);
+    let directory = workspace::root().join("xtask/go/argo-rollouts");
+    download(&directory)?;
+    let output = go.current_dir(directory).output().context("failed to start go; install Go 1.26")?;
+    Ok(Path::new(String::from_utf8(output.stdout)?.trim()).join("manifests/crds"))
+}
+
 /// Returns the path of nginx.
 pub fn nginx() -> Result<PathBuf> {
     debian_server("nginx", "usr/sbin/nginx")
@@ -255,12 +267,21 @@ pub fn k6() -> Result<PathBuf> {
 /// Returns the path of oha. Builds it if it is missing.
 pub fn oha() -> Result<PathBuf> {
     let prefix = cache().join(format!("bin/oha-{OHA}"));
-    let binary = prefix.join("bin/oha");
+    let binary = prefix.join("target/release/oha");
     if !binary.exists() {
         eprintln!("building oha");
-        let (root, package) = (format!("--root={}", prefix.display()), format!("oha@{OHA}"));
-        // It asks for a newer compiler than it needs.
-        workspace::run("cargo", &["install", "--quiet", "--ignore-rust-version", &root, &package], &[])?;
+        // `cargo install` would select a version of easy-cast that needs a newer compiler.
+        let dependencies = format!("oha = '={OHA}'\neasy-cast = {{ version = '=0.5.4', default-features = false }}");
+        let manifest = format!(
+            "package = {{ name = 'tools', edition = '2024' }}\nlib.path = 'lib.rs'\n[dependencies]\n{dependencies}\n[workspace]\n"
+        );
+        fs::create_dir_all(&prefix)?;
+        fs::write(prefix.join("Cargo.toml"), manifest)?;
+        run_in(
+            &prefix,
+            "cargo",
+            &["build", "--quiet", "--release", "--package=oha", "--bin=oha", "--target-dir=target"],
+        )?;
     }
     Ok(binary)
 }

@@ -65,6 +65,9 @@ spec:
             {{- with .Values.loads }}
             - --load-max-workers={{ .maxWorkers }}
             {{- end }}
+            {{- with (.Values.tracing).endpoint }}
+            - {{ printf "--otlp-endpoint=%s" . | quote }}
+            {{- end }}
             {{- if .Values.nodeHelper.enabled }}
             - --node-helper-namespace={{ default .Release.Namespace .Values.nodeHelper.namespace }}
             - --node-helper-service-account={{ .Values.nodeHelper.serviceAccountName }}

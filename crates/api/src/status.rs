@@ -34,6 +34,8 @@ pub use stored::CheckpointError;
 pub const MAX_STEPS: usize = 256;
 /// Maximum number of durations and outputs whose distributions are stored.
 pub const MAX_METRICS: usize = 48;
+/// Maximum number of outputs of the last cycle that the status keeps for the metrics.
+pub const MAX_LAST_OUTPUTS: usize = 32;
 /// Maximum number of objects that a run tracks at the same time.
 pub const MAX_TRACKED_OBJECTS: usize = 64;
 /// Maximum number of injections that a run keeps because their faults remain.
@@ -422,6 +424,12 @@ pub struct SoakRunStatus {
     /// Alerts of monitors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alerts: Option<Alerts>,
+    /// Time at which the last successful cycle finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub succeeded_at: Option<DateTime<Utc>>,
+    /// Numbers and booleans that the last cycle has returned, by `STEP.OUTPUT`. At most [`MAX_LAST_OUTPUTS`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub last_outputs: BTreeMap<String, f64>,
     /// Loads that have started.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub loads: Vec<LoadStatus>,
@@ -445,6 +453,15 @@ impl SoakRunStatus {
     /// Returns the states of the monitors.
     pub fn monitors(&self) -> &[MonitorStatus] {
         self.alerts.as_ref().map_or(&[], |alerts| &alerts.monitors)
+    }
+
+    /// Returns when the last successful cycle finished. Older releases stored this only for the recent cycles.
+    pub fn last_success_at(&self) -> Option<DateTime<Utc>> {
+        let recent = self.recent_cycles.iter().rfind(|cycle| cycle.outcome == Outcome::Succeeded);
+        let recent = recent.and_then(|it| {
+            it.started_at.checked_add_signed(chrono::TimeDelta::try_milliseconds(it.duration_milliseconds)?)
+        });
+        self.succeeded_at.max(recent)
     }
 
     /// Returns the state of a load, if it has started.
@@ -508,6 +525,8 @@ impl Default for SoakRunStatus {
             records: StoredRecords::default(),
             alerts: None,
             loads: Vec::new(),
+            succeeded_at: None,
+            last_outputs: BTreeMap::new(),
             started_workers: 0,
             notifications: NotificationState::default(),
             checkpoint_error: None,

@@ -8,8 +8,8 @@ use soak_api::{
     names::event,
     records::{CycleRecord, Environment, Measurement, RunRef},
     status::{
-        CycleSummary, MAX_METRICS, Metric, Outcome, RECENT_CYCLES, SectionKind, SectionStatus, SoakRunStatus,
-        StepStatus,
+        CycleSummary, MAX_LAST_OUTPUTS, MAX_METRICS, Metric, Outcome, OutputValue, RECENT_CYCLES, SectionKind,
+        SectionStatus, SoakRunStatus, StepStatus,
     },
     text,
 };
@@ -95,6 +95,10 @@ fn add_cycle(
         duration_milliseconds: (finished - section.started_at).num_milliseconds().max(0),
         digest,
     });
+    if outcome == Outcome::Succeeded {
+        status.succeeded_at = Some(finished);
+    }
+    status.last_outputs = numeric_outputs(section).take(MAX_LAST_OUTPUTS).collect();
     // The intervals take too long to compute them in each decision.
     status.success_rate = verdict::format_success_rate(plan, status);
     let measurements = measure(section);
@@ -114,6 +118,16 @@ fn add_cycle(
         // A constant message lets Kubernetes combine the events of a long run into a series.
         context.emit_event(ObjectEventType::Normal, event::CYCLE_SUCCEEDED, "Cycle succeeded");
     }
+}
+
+fn numeric_outputs(cycle: &SectionStatus) -> impl Iterator<Item = (String, f64)> {
+    cycle.phases.iter().flat_map(|phase| &phase.steps).flat_map(|step| {
+        step.outputs.iter().filter_map(|(name, value)| {
+            let number =
+                if let OutputValue::Bool(is_true) = value { f64::from(*is_true) } else { value.as_number()? };
+            number.is_finite().then(|| (text::cut(&format!("{}.{name}", step.name), 160), number))
+        })
+    })
 }
 
 /// Returns the measurements of a finished cycle. They come from its record, so that reports have the same ones.

@@ -14,6 +14,7 @@ pub mod observations;
 pub mod plan;
 pub mod scope;
 pub mod template;
+pub mod trace;
 
 pub use classify::FailureRules;
 pub use effect::{Effect, ObjectEvent, ObjectEventType};

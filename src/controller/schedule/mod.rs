@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chrono::{DateTime, SubsecRound, Utc};
+use chrono::SubsecRound;
 use futures::TryStreamExt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{
@@ -168,14 +168,13 @@ impl ScheduleReconciler<'_> {
 
     fn update_metrics(&self) {
         let Some(status) = &self.schedule.status else { return };
-        #[expect(clippy::cast_precision_loss, reason = "seconds since 1970 are far from the limits of a double")]
-        let seconds = |at: DateTime<Utc>| at.timestamp_millis() as f64 / 1_000.0;
         let state = ScheduleState {
-            last_schedule: status.last_schedule_time.map(seconds),
-            last_success: status.last_successful_time.map(seconds),
-            next_schedule: status.next_schedule_time.map(seconds),
+            last_schedule: status.last_schedule_time.map(crate::telemetry::timestamp),
+            last_success: status.last_successful_time.map(crate::telemetry::timestamp),
+            next_schedule: status.next_schedule_time.map(crate::telemetry::timestamp),
             active: status.active_count,
             consecutive_failures: status.consecutive_failures,
+            last_verdict: status.last_run.as_ref().map(|run| run.verdict.as_str()),
         };
         let namespace = self.schedule.namespace().unwrap_or_default();
         self.ctx.controller.metrics.set_schedule(&namespace, &self.schedule.name_any(), state);

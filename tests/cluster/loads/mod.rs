@@ -29,13 +29,13 @@ fn config(server: &str) -> String {
 }
 
 /// Namespace with the restricted Pod Security Standard, a quota, and nginx behind the Service `web`.
-struct Web {
-    namespace: Namespace,
+pub struct Web {
+    pub namespace: Namespace,
 }
 
 impl Web {
     /// Starts nginx with further directives, and with further files in `/config`.
-    async fn start(server: &str, mut files: Value) -> Self {
+    pub async fn start(server: &str, mut files: Value) -> Self {
         let namespace = Namespace::create("loads").await;
         let labels = json!({"pod-security.kubernetes.io/enforce": "restricted", "soak.dev/injection": "allowed"});
         files["nginx.conf"] = config(server).into();
@@ -111,7 +111,7 @@ impl Web {
     }
 
     /// Waits until a run has ended in a phase. Returns the run and the results of its first load.
-    async fn finished(&self, name: &str, phase: RunPhase) -> (SoakRun, LoadRecord) {
+    pub async fn finished(&self, name: &str, phase: RunPhase) -> (SoakRun, LoadRecord) {
         let run = self.namespace.wait_until_finished(name).await;
         let status = run.status.as_ref().unwrap();
         assert_eq!(status.phase, phase, "{}: {}", status.reason, status.message);

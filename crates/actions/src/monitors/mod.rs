@@ -171,6 +171,12 @@ impl Monitors {
         }
     }
 
+    /// Returns the name of each monitor that has samples, with the lowest and the highest one of its last evaluation.
+    pub fn latest_samples(&self) -> Vec<(String, f64, f64)> {
+        let latest = self.observations.iter().filter_map(|(name, it)| Some((name, it.lock().as_ref()?.latest?)));
+        latest.map(|(name, (min, max))| (name.clone(), min, max)).collect()
+    }
+
     /// Returns the latest observations by monitor. Discards the samples that are already stored according to `statuses`.
     pub fn observations(&self, statuses: &[MonitorStatus]) -> BTreeMap<String, MonitorObservation> {
         let mut all = BTreeMap::new();

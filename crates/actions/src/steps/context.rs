@@ -76,6 +76,8 @@ pub struct StepSettings {
     pub helper_image: Option<String>,
     /// Maximum number of workers of a load, if the administrator limits it.
     pub max_workers: Option<u32>,
+    /// Whether the operator exports spans, so that pods get the variable `TRACEPARENT`.
+    pub is_traced: bool,
 }
 
 /// A step attempt and everything that is needed to execute it.

@@ -88,7 +88,7 @@ fn stop_patch(uid: &str) -> Value {
 /// Returns the environment variables that identify an attempt, so that workloads can be idempotent.
 pub(super) fn environment_variables(ctx: &StepContext<'_>) -> Vec<(&'static str, String)> {
     let StepKey { run_attempt, section: _, cycle, phase, step, attempt } = ctx.key;
-    vec![
+    let mut variables = vec![
         ("SOAK_RUN", ctx.run.name.clone()),
         ("SOAK_RUN_UID", ctx.run.uid.clone()),
         ("SOAK_RUN_ATTEMPT", run_attempt.to_string()),
@@ -96,7 +96,10 @@ pub(super) fn environment_variables(ctx: &StepContext<'_>) -> Vec<(&'static str,
         ("SOAK_PHASE", phase.clone()),
         ("SOAK_STEP", step.clone()),
         ("SOAK_STEP_ATTEMPT", attempt.to_string()),
-    ]
+    ];
+    let trace = soak_plan::trace::Trace::new(&ctx.run.uid, *run_attempt);
+    variables.extend(ctx.settings.is_traced.then(|| trace.parent_variable(trace.step(ctx.key))));
+    variables
 }
 
 /// Rounds a timeout up to whole seconds, as Kubernetes requires.

@@ -112,8 +112,8 @@ fn metrics() -> Page {
             }
         }
     }
-    let introduction = "The operator serves these metrics at `/metrics`. [Monitor the operator](../how-to/install.md#monitor-the-operator) \
-        describes who can read them, and where to find alert rules and a dashboard.";
+    let introduction = "The operator serves these metrics at `/metrics`. [Watch runs in Grafana](../how-to/monitor.md) \
+        describes who can read them, and where to find alert rules and dashboards.";
     Page::new("metrics.md", "Metrics", introduction).table(["Metric", "Type", "Labels", "Description"], rows)
 }
 

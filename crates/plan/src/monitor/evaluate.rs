@@ -215,6 +215,8 @@ pub struct MonitorObservation {
     hold_durations: Vec<TimeDelta>,
     /// Conditions that the last evaluation could not determine. Unset if it failed as a whole.
     failed_conditions: Option<BTreeSet<(usize, String)>>,
+    /// Lowest and highest sample of the last evaluation.
+    pub latest: Option<(f64, f64)>,
     /// Samples that are not in a record yet.
     pub series: Series,
     /// Samples that are not in the status yet.
@@ -255,6 +257,7 @@ impl MonitorObservation {
             ended_conditions: BTreeMap::new(),
             hold_durations: plan.rules.iter().map(|rule| rule.hold_duration.as_chrono()).collect(),
             failed_conditions: None,
+            latest: None,
             failures: evaluations.clone(),
             sampled_failures: evaluations,
             sketches: Vec::new(),
@@ -348,6 +351,8 @@ impl MonitorObservation {
         evaluation: Result<Vec<SubjectEvaluation>, MonitorError>,
         sampled: bool,
     ) -> bool {
+        let values = evaluation.iter().flatten().filter_map(|subject| subject.sample);
+        self.latest = values.map(|value| (value, value)).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
         let subjects = match evaluation {
             Err(MonitorError(message)) => {
                 self.failed_conditions = None;

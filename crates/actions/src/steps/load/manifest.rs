@@ -112,7 +112,8 @@ pub fn worker_manifest(
     if let Some(custom) = spec.template.clone() {
         template = pod_manifest::merge_template(template, custom).map_err(invalid)?;
     }
-    let parts = PodParts {
+    let trace = soak_plan::trace::Trace::new(&run.uid, assignment.run_attempt);
+    let mut parts = PodParts {
         name: worker_name(&run.name, &run.uid, assignment.run_attempt, &plan.name, assignment.number),
         namespace: &run.namespace,
         owner: Some(run.owner_reference()),
@@ -128,6 +129,7 @@ pub fn worker_manifest(
         deadline_seconds: NO_DEADLINE,
         helper_image: None,
     };
+    parts.env.extend(settings.is_traced.then(|| trace.parent_variable(trace.run())));
     pod_manifest::build(json!({"env": ([env, spec.env].concat()), "files": files, "template": template}), parts)
         .map_err(invalid)
 }
