@@ -1,0 +1,78 @@
+"""Executes operations within a memory pool, and measures them."""
+
+import asyncio
+import re
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from . import metrics, strategies, telemetry
+from .switches import Switches
+
+POOL_BYTES = 256 * 2**20
+_BYTES_PER_CHARACTER = 8
+
+
+class OperationFailed(Exception):
+    """The service can't execute a valid request."""
+
+
+class Worker:
+    def __init__(self, switches: Switches) -> None:
+        self._switches = switches
+        self._reserved = 0
+        metrics.POOL_SIZE.set(POOL_BYTES)
+        metrics.POOL_USAGE.set_function(self._usage)
+
+    def _usage(self) -> float:
+        return self._reserved + self._switches["pool"] * POOL_BYTES
+
+    @contextmanager
+    def operation(self, text: str, strategy: str) -> Iterator[None]:
+        """Reserves memory for an operation, and counts it."""
+        size, status = len(text) * _BYTES_PER_CHARACTER, "failure"
+        self._reserved += size
+        try:
+            with metrics.DURATION.labels(strategy).time():
+                if self._usage() > POOL_BYTES:
+                    raise OperationFailed("the memory pool is exhausted")
+                if self._switches.applies("errors"):
+                    raise OperationFailed("the switch errors is on")
+                yield
+            status = "success"
+        finally:
+            self._reserved -= size
+            metrics.OPERATIONS.labels(strategy, status).inc()
+
+    async def split(self, text: str, strategy: str) -> list[strategies.Chunk]:
+        with telemetry.span(f"split {strategy}"):
+            await asyncio.sleep(self._switches["delay"])
+            return await asyncio.to_thread(self._split, text, strategy)
+
+    def _split(self, text: str, strategy: str) -> list[strategies.Chunk]:
+        start = time.thread_time()
+        chunks = strategies.split(text, strategy)
+        if strategy == "semantic":
+            end = start + (time.thread_time() - start) * (1 + self._switches["slow"])
+            while time.thread_time() < end:
+                pass
+        return chunks
+
+    def measure(self, text: str, strategy: str) -> dict[str, float]:
+        """Returns the CPU time of a strategy, and that of fixed work around it, which shows how fast the core is at this moment."""
+
+        def count_words() -> None:
+            re.findall(r"\w+", text)
+
+        def split() -> None:
+            self._split(text, strategy)
+
+        # The first two calls fill the caches.
+        *_, before, seconds, after = (_cpu_seconds(work) for work in (split, count_words, count_words, split, count_words))
+        return {"cpuSeconds": seconds, "referenceSeconds": (before + after) / 2}
+
+
+def _cpu_seconds(work: Callable[[], None]) -> float:
+    start = time.thread_time()
+    work()
+    return time.thread_time() - start
