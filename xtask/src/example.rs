@@ -18,7 +18,7 @@ use crate::{
     image::{self, ImageSpec},
     kubectl::Kubectl,
     operator::Operator,
-    operator_image, raft, workspace,
+    operator_image, raft, web_service, workspace,
 };
 
 /// Example with one or more runs.
@@ -105,8 +105,11 @@ const VOLUMES: &str = "/var/lib/soak-examples";
 /// Returns the example with this name.
 pub fn find(name: &str) -> Result<&'static Example> {
     EXAMPLES.iter().find(|example| example.name == name).with_context(|| {
-        let names: Vec<&str> =
-            EXAMPLES.iter().map(|example| example.name).chain([ci_soak::NAME, hub_switchover::NAME]).collect();
+        let names: Vec<&str> = EXAMPLES
+            .iter()
+            .map(|example| example.name)
+            .chain([ci_soak::NAME, hub_switchover::NAME, web_service::NAME])
+            .collect();
         format!("example {name} does not exist; must be one of {}", names.join(", "))
     })
 }

@@ -24,6 +24,7 @@ mod suite;
 mod text;
 mod tools;
 mod toxiproxy;
+mod web_service;
 mod workspace;
 
 use std::{path::PathBuf, process::ExitCode};
@@ -61,7 +62,7 @@ enum Command {
         /// Duration of the run in hours, instead of the few iterations of a scenario (only ci-soak).
         #[arg(long, value_parser = ci_soak::parse_hours)]
         hours: Option<f64>,
-        /// Speed up the simulated hubs by a factor of 30 (only hub-switchover).
+        /// Speed up the simulated hubs by a factor of 30 (hub-switchover), or scale rates, sizes and times to 2 cores (web-service).
         #[arg(long)]
         fast: bool,
         /// Number of cycles (only hub-switchover).
@@ -179,6 +180,9 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
         }
         Command::Example { name, cluster, scenario, hours, .. } if name == ci_soak::NAME => {
             ci_soak::run(&cluster::up(&cluster::Options::named(&cluster))?, scenario.as_deref(), hours)
+        }
+        Command::Example { name, cluster, scenario, fast, .. } if name == web_service::NAME => {
+            web_service::run(&cluster::up(&cluster::Options::named(&cluster))?, scenario.as_deref(), fast)
         }
         Command::Example { name, cluster, scenario, .. } => {
             let example = example::find(&name)?;

@@ -17,11 +17,13 @@ use crate::{
     cluster::{self, Running},
     faults, generate, hub_switchover,
     image::{self, ImageSpec},
-    linters, load_images, operator_image, text, tools, toxiproxy, workspace,
+    linters, load_images, operator_image, text, tools, toxiproxy, web_service, workspace,
 };
 
 /// Cluster in which the tests run.
 const CLUSTER: &str = "test";
+/// Cluster for the example web-service, whose measurements need the whole machine.
+const WEB_SERVICE_CLUSTER: &str = "service";
 /// Cluster for the fault campaign.
 const CAMPAIGN_CLUSTER: &str = "faulty";
 /// Long tests, which mostly wait. They run at the same time as the others.
@@ -69,7 +71,7 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the examples ci-soak and hub-switchover, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the examples ci-soak, hub-switchover and web-service, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
     pub all: bool,
 }
@@ -140,6 +142,9 @@ fn all(options: &Options) -> Result<()> {
         });
         hub_switchover::HUBS.into_iter().try_for_each(|hub| remove(hub, options))?;
         switchover?;
+        with_cluster(WEB_SERVICE_CLUSTER, options, |cluster| {
+            part("web service", || web_service::run(cluster, None, true))
+        })?;
     }
     campaign(options)
 }

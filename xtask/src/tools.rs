@@ -319,7 +319,7 @@ fn is_installed(program: &str) -> bool {
 }
 
 /// Returns the path of a program from a package of conda-forge. Installs the package if it is missing.
-fn install_from_conda(package: &str, version: &str, program: &str) -> Result<PathBuf> {
+pub fn install_from_conda(package: &str, version: &str, program: &str) -> Result<PathBuf> {
     let prefix = cache().join(format!("bin/{package}-{version}"));
     let binary = prefix.join("bin").join(program);
     if !binary.exists() {
