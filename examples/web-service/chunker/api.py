@@ -4,6 +4,8 @@ import asyncio
 import hmac
 import io
 import json
+import sys
+from asyncio.subprocess import PIPE
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -101,8 +103,12 @@ class Api:
         return web.json_response({name: await self._preview(text, name) for name in names})
 
     async def benchmark(self, request: web.Request) -> web.StreamResponse:
-        text, names = _read_job(await request.json())
-        return web.json_response(await asyncio.to_thread(self._worker.measure, text, names[0]))
+        text, names = _read_job(await request.json(), "strategies")
+        process = await asyncio.create_subprocess_exec(sys.executable, "-m", "chunker.benchmark", stdin=PIPE, stdout=PIPE)
+        times, _ = await process.communicate(json.dumps([text, names, self.switches["slow"]]).encode())
+        if process.returncode:
+            raise OperationFailed(f"the benchmark failed with exit code {process.returncode}")
+        return web.json_response(json.loads(times))
 
     async def _apply(self, body: Any, report: Callable[[int], Awaitable[None]] | None = None) -> dict[str, int]:
         text, names = _read_job(body)

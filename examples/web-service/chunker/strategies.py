@@ -1,6 +1,7 @@
 """The six ways to split a document."""
 
 import re
+import time
 from collections.abc import Callable, Iterable
 from typing import TypedDict
 
@@ -74,6 +75,12 @@ STRATEGIES: dict[str, Callable[[str], list[str]]] = {
 }
 
 
-def split(text: str, strategy: str) -> list[Chunk]:
-    """Returns the chunks of a document. Together, they contain each character once."""
-    return [{"text": chunk, "words": len(_WORD.findall(chunk))} for chunk in STRATEGIES[strategy](text)]
+def split(text: str, strategy: str, slowdown: float = 0) -> list[Chunk]:
+    """Returns the chunks of a document. Together, they contain each character once. `slowdown` is the switch `slow`."""
+    start = time.thread_time()
+    chunks: list[Chunk] = [{"text": chunk, "words": len(_WORD.findall(chunk))} for chunk in STRATEGIES[strategy](text)]
+    if strategy == "semantic":
+        end = start + (time.thread_time() - start) * (1 + slowdown)
+        while time.thread_time() < end:
+            pass
+    return chunks

@@ -1,9 +1,7 @@
 """Executes operations within a memory pool, and measures them."""
 
 import asyncio
-import re
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 from . import metrics, strategies, telemetry
@@ -47,32 +45,4 @@ class Worker:
     async def split(self, text: str, strategy: str) -> list[strategies.Chunk]:
         with telemetry.span(f"split {strategy}"):
             await asyncio.sleep(self._switches["delay"])
-            return await asyncio.to_thread(self._split, text, strategy)
-
-    def _split(self, text: str, strategy: str) -> list[strategies.Chunk]:
-        start = time.thread_time()
-        chunks = strategies.split(text, strategy)
-        if strategy == "semantic":
-            end = start + (time.thread_time() - start) * (1 + self._switches["slow"])
-            while time.thread_time() < end:
-                pass
-        return chunks
-
-    def measure(self, text: str, strategy: str) -> dict[str, float]:
-        """Returns the CPU time of a strategy, and that of fixed work around it, which shows how fast the core is at this moment."""
-
-        def count_words() -> None:
-            re.findall(r"\w+", text)
-
-        def split() -> None:
-            self._split(text, strategy)
-
-        # The first two calls fill the caches.
-        *_, before, seconds, after = (_cpu_seconds(work) for work in (split, count_words, count_words, split, count_words))
-        return {"cpuSeconds": seconds, "referenceSeconds": (before + after) / 2}
-
-
-def _cpu_seconds(work: Callable[[], None]) -> float:
-    start = time.thread_time()
-    work()
-    return time.thread_time() - start
+            return await asyncio.to_thread(strategies.split, text, strategy, self._switches["slow"])

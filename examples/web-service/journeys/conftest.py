@@ -1,4 +1,4 @@
-"""Gives each user a browser context with a trace and a screenshot, and returns the pass rate as an output of the step."""
+"""Gives each user a browser context with a trace and a screenshot, and returns the numbers of journeys as outputs of the step."""
 
 import json
 import os

@@ -1,9 +1,8 @@
 """Compares the CPU time of each strategy with that of the baseline version.
 
-Versions and strategies take turns, and each time counts in relation to fixed work, so a slow core doesn't look like a slow strategy.
+The versions take turns, and each time counts in relation to fixed work, so a slow core doesn't look like a slow strategy.
 """
 
-import socket
 import statistics
 from collections import Counter
 
@@ -11,23 +10,16 @@ from chunker.strategies import STRATEGIES
 
 from . import client, step
 
-# A lookup for each request would take longer than the request.
-_STABLE, _BASELINE = (f"http://{socket.gethostbyname(name)}:8080" for name in ("chunker", "chunker-baseline"))
-_SAMPLES = 100
-_TEXT = client.document(10_000)
+_BASELINE = "http://chunker-baseline:8080"
+_JOB = {"text": client.document(10_000), "strategies": list(STRATEGIES)}
 
-milliseconds: dict[str, Counter[str]] = {name: Counter() for name in STRATEGIES}
-ratios: dict[str, list[float]] = {name: [] for name in STRATEGIES}
-for number in range(_SAMPLES):
-    urls = (_STABLE, _BASELINE) if number % 2 else (_BASELINE, _STABLE)
-    for name in STRATEGIES:
-        times = {url: client.call("/api/benchmark", {"text": _TEXT, "strategy": name}, url) for url in urls}
-        stable, baseline = (times[url]["cpuSeconds"] / times[url]["referenceSeconds"] for url in (_STABLE, _BASELINE))
-        ratios[name].append(stable / baseline)
-        milliseconds[name][f"{times[_STABLE]['cpuSeconds'] * 1000:.2g}"] += 1
-
+# Each response has ten samples of each strategy.
+responses = [{url: client.call("/api/benchmark", _JOB, url) for url in (client.STABLE, _BASELINE)} for _ in range(10)]
 outputs: dict[str, object] = {}
 for name in STRATEGIES:
-    outputs[f"{name}Milliseconds"] = ",".join(f"{value}:{count}" for value, count in milliseconds[name].items())
-    outputs[f"{name}SlowdownPercent"] = round(100 * statistics.median(ratios[name]) - 100, 1)
+    samples = {url: [sample for it in responses for sample in it[url][name]] for url in (client.STABLE, _BASELINE)}
+    stable, baseline = (statistics.median(it["cpuSeconds"] / it["referenceSeconds"] for it in times) for times in samples.values())
+    histogram = Counter(f"{it['cpuSeconds'] * 1000:.2g}" for it in samples[client.STABLE])
+    outputs[f"{name}Milliseconds"] = ",".join(f"{value}:{count}" for value, count in histogram.items())
+    outputs[f"{name}SlowdownPercent"] = round(100 * stable / baseline - 100, 1)
 step.write_outputs(**outputs)

@@ -43,7 +43,7 @@ spec:
           - name: journeys
             pod:
               command: [pytest, /journeys/test_journeys.py, -p, "no:cacheprovider", --html=/soak/artifacts/journeys.html, --self-contained-html]
-              acceptedExitCodes: [1]               # the pass rate decides
+              acceptedExitCodes: [1]               # the check below decides
               artifacts: {}
               template: {spec: {containers: [{image: "${params.browserImage}", env: *env, volumeMounts: *mounts}], volumes: *volumes}}
           - name: websocket-is-open

@@ -66,6 +66,6 @@ async def test_unknown_switch_is_rejected(client):
     assert (await client.put("/switches?other=1")).status == 422
 
 
-async def test_benchmark_returns_both_times(client):
-    times = await (await client.post("/api/benchmark", json=JOB)).json()
-    assert times["cpuSeconds"] > 0 and times["referenceSeconds"] > 0
+async def test_benchmark_returns_ten_samples(client):
+    times = await (await client.post("/api/benchmark", json={"text": JOB["text"], "strategies": ["hybrid"]})).json()
+    assert [sample["cpuSeconds"] > 0 < sample["referenceSeconds"] for sample in times["hybrid"]] == [True] * 10
