@@ -46,14 +46,14 @@ async fn release(namespace: &Namespace, directives: &str) -> Value {
     spec["template"] = json!({"metadata": {"labels": labels}, "spec": {"containers": [container]}});
     let rollout =
         json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout", "metadata": {"name": "shop"}, "spec": spec});
-    let generation = namespace.apply(rollout).await["metadata"]["generation"].to_string();
+    let generation = namespace.apply(rollout).await["metadata"]["generation"].as_u64();
     wait_for("the end of the rollout", || async {
         let mut rollout: Value =
             serde_json::from_str(&kubectl(namespace, &["get", "rollout", "shop", "--output=json"])).unwrap();
         let status = rollout["status"].take();
         tokio::time::sleep(std::time::Duration::from_secs(1)).await;
-        (status["observedGeneration"] == *generation && (status["phase"] == "Healthy" || status["phase"] == "Degraded"))
-            .then_some(status)
+        let observed = status["observedGeneration"].as_str().and_then(|text| text.parse().ok());
+        (observed >= generation && (status["phase"] == "Healthy" || status["phase"] == "Degraded")).then_some(status)
     })
     .await
 }
