@@ -13,7 +13,7 @@ mod stop;
 
 use std::{fs, io::Write, path::Path, process::ExitCode};
 
-use tokio::task::LocalSet;
+use tokio::runtime::{Builder, LocalOptions};
 
 use config::{Config, Generator};
 use recorder::Recorder;
@@ -43,11 +43,11 @@ pub fn main(config: &Path) -> ExitCode {
 
 /// Sends a load until it ends, and passes each tick to `report`.
 pub fn run(config: &Config, report: impl Fn(&Tick) + 'static) -> End {
-    let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+    let runtime = match Builder::new_current_thread().enable_all().build_local(LocalOptions::default()) {
         Ok(runtime) => runtime,
         Err(error) => return End::Failed(format!("failed to start the runtime: {error}")),
     };
-    let end = LocalSet::new().block_on(&runtime, async {
+    let end = runtime.block_on(async {
         let recorder = Recorder::new(&config.names, report);
         let generate = async {
             let stop = Stop::new(config)?;

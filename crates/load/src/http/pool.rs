@@ -3,6 +3,7 @@
 use std::{
     cell::{Cell, RefCell},
     collections::VecDeque,
+    pin::{Pin, pin},
     rc::Rc,
     time::{Duration, Instant},
 };
@@ -10,7 +11,10 @@ use std::{
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use memchr::memmem::Finder;
-use tokio::{sync::Notify, time::timeout_at};
+use tokio::{
+    sync::Notify,
+    time::{Sleep, sleep},
+};
 
 use super::{
     connection::{Connection, Server, failure_from},
@@ -85,7 +89,9 @@ impl Pool {
     /// Sends requests until the task has had none for the lifetime of a connection.
     async fn work(self: Rc<Self>) {
         let mut connection = None;
-        while let Some(job) = self.next_job().await {
+        // Moving a timer to a later time costs much less than a new timer for each request.
+        let (mut idle, mut timeout) = (pin!(sleep(self.server.lifetime)), pin!(sleep(self.timeout)));
+        while let Some(job) = self.next_job(idle.as_mut()).await {
             let deadline = job.start + self.timeout;
             if deadline <= Instant::now() {
                 self.recorder.update(|tick| tick.dropped += 1);
@@ -93,23 +99,30 @@ impl Pool {
             }
             self.busy.update(|busy| busy + 1);
             self.recorder.update(|tick| tick.started += 1);
-            let result = timeout_at(deadline.into(), self.send(&job, &mut connection)).await;
-            let timed_out = |_| Err(Failure::new(cause::TIMEOUT, format!("no response within {:?}", self.timeout)));
-            let failure = result.unwrap_or_else(timed_out).err();
-            self.recorder.record(&job.request.name, job.start.elapsed(), failure.as_ref());
+            timeout.as_mut().reset(deadline.into());
+            let result = tokio::select! {
+                biased;
+                result = self.send(&job, &mut connection) => result,
+                () = &mut timeout => Err(Failure::new(cause::TIMEOUT, format!("no response within {:?}", self.timeout))),
+            };
+            let now = Instant::now();
+            self.recorder.record(&job.request.name, now - job.start, result.err().as_ref());
             self.busy.update(|busy| busy - 1);
+            idle.as_mut().reset((now + self.server.lifetime).into());
         }
         self.tasks.update(|tasks| tasks - 1);
     }
 
-    async fn next_job(&self) -> Option<Job> {
+    async fn next_job(&self, mut idle: Pin<&mut Sleep>) -> Option<Job> {
         let take = || self.waiting.borrow_mut().pop_front();
         loop {
             if let Some(job) = take() {
                 return Some(job);
             }
-            if tokio::time::timeout(self.server.lifetime, self.has_job.notified()).await.is_err() {
-                return take();
+            tokio::select! {
+                biased;
+                () = self.has_job.notified() => {}
+                () = &mut idle => return take(),
             }
         }
     }
