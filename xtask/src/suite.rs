@@ -202,7 +202,8 @@ fn manifests(filter: Option<&str>) -> Result<()> {
 
 fn integrations(cluster: &Running, filter: Option<&str>) -> Result<()> {
     let kubectl = ImageSpec::new("localhost/kubectl:1").file(&cluster.kubectl, "bin/kubectl", 0o755);
-    cluster.load_image(&image::build(&kubectl)?)?;
+    // The kubectl of conda-forge needs the loader of libraries, but `ldd` doesn't list it.
+    cluster.load_image(&image::build(&kubectl.libraries(Path::new("/bin/sh"))?)?)?;
     let mut environment = environment(cluster)?;
     environment.extend([
         ("SOAK_TEST_ARGO_ROLLOUTS", text(&tools::path("rollouts-controller")?)),
