@@ -4,5 +4,5 @@
 //! reading in `controller/soakrun.rs`. `docs/development/architecture.md` shows how the crates depend on each other.
 
 pub mod controller;
-pub mod operator;
+pub mod process;
 pub mod telemetry;

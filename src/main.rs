@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use soak_operator::operator::{self, Options};
+use soak_operator::process::{self, Options};
 
 fn main() -> ExitCode {
-    operator::main(Options::parse())
+    process::main(Options::parse())
 }

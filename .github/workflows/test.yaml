@@ -31,7 +31,7 @@ jobs:
             actionlint=1.7.12 cargo-deny=0.19.0 cargo-llvm-cov=0.8.5
           echo "$RUNNER_TEMP/tools/bin" >>"$GITHUB_PATH"
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26", cache-dependency-path: xtask/go/*/go.sum}
+        with: {go-version: "1.26", cache-dependency-path: tools/xtask/go/*/go.sum}
       - run: cargo xtask test lint
       - run: cargo xtask test audit
       - run: cargo xtask test unit

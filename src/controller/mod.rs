@@ -1,46 +1,12 @@
 //! Controllers, which do the I/O around the engine: they observe the cluster, ask the engine for a decision, write the
 //! status and perform the requested effects.
 
-mod abort;
-mod artifacts;
-mod backoff;
-mod baseline;
-mod cache;
-mod cached_content;
-mod cached_object;
-mod cached_run;
-mod definitions;
-mod events;
+mod driver;
 mod injection;
-mod kill_switch;
-mod leader;
-mod logs;
-mod monitors;
-mod mutex;
-mod notifications;
-mod observe;
-mod perform;
-mod plans;
-mod provenance;
-mod queue;
-mod raw_json;
-mod reconcile;
-mod records;
-mod redaction;
-mod run_metrics;
+mod run;
 mod schedule;
-mod soakrun;
-mod stores;
-mod streams;
 mod template;
-mod template_status;
-#[cfg(test)]
-mod test_operator;
-mod uploads;
-mod wakeups;
-mod watch;
-mod workers;
-mod write;
+pub(crate) mod watched;
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -61,17 +27,13 @@ use tokio::task::JoinSet;
 use tracing::{info, warn};
 
 use crate::telemetry::{Health, Metrics};
-use soak_api::{FailureInjection, SoakRun, limits::MAX_TREE, status::RunPhase};
-use soak_net::{
-    cluster::{Cluster, WakeupKind, client::Account, connections::Clusters, success_cache::SuccessCache},
-    fair::FairPermit,
-};
-use wakeups::Wakeups;
+use driver::wakeups::Wakeups;
+use soak_api::{FailureInjection, SoakRun, checkpoint::RunPhase, limits::MAX_TREE};
+use soak_limits::fair::FairPermit;
+use soak_net::cluster::{Cluster, WakeupKind, client::Account, connections::Clusters, success_cache::SuccessCache};
 
-pub use abort::{Unfinished, abort_all};
-pub use cached_object::Cached;
-pub use cached_run::CachedRun;
-pub use leader::Leadership;
+pub use watched::cached_object::Cached;
+pub use watched::cached_run::CachedRun;
 
 /// Readiness check that passes when the caches of runs and pods are complete.
 pub const CACHES: &str = "caches";
@@ -92,7 +54,7 @@ pub struct OperatorSettings {
     /// Networks that users can reach through the operator.
     pub networks: soak_net::request::Networks,
     /// Object stores that specs can use.
-    pub stores: soak_net::results::StoreSettings,
+    pub stores: soak_store::StoreSettings,
     /// Maximum number of workers of a load.
     pub max_workers: u32,
     /// Receiver of the spans of runs. Unset if traces are off.
@@ -105,15 +67,15 @@ pub struct OperatorSettings {
 pub(crate) struct ControllerContext {
     client: Client,
     clusters: Clusters,
-    mutex_waiters: mutex::MutexWaiters,
-    plans: plans::PlanCache,
+    mutex_waiters: run::mutex::MutexWaiters,
+    plans: run::prepare::plans::PlanCache,
     /// Digests of specs that were recently validated, with the service account of the validation.
     accepted_specs: SuccessCache<(String, Account)>,
-    definitions: definitions::DefinitionCache,
-    stores: stores::Stores,
-    redactors: redaction::Redactors,
-    caches: reconcile::Caches<cache::RunCache>,
-    events: events::EventRecorder,
+    definitions: run::prepare::definitions::DefinitionCache,
+    stores: run::results::stores::Stores,
+    redactors: run::results::redaction::Redactors,
+    caches: driver::Caches<run::cache::RunCache>,
+    events: driver::events::EventRecorder,
     metrics: Metrics,
     health: Health,
     traces: Option<crate::telemetry::Traces>,
@@ -156,14 +118,14 @@ impl Operator {
         let own = Cluster::start(&client, settings.namespace.as_deref(), &wake_run, &restarted);
         let ctx = ControllerContext {
             clusters: Clusters::new(own, wake_run, restarted, settings.networks.clone()),
-            mutex_waiters: mutex::MutexWaiters::default(),
-            plans: plans::PlanCache::new(),
+            mutex_waiters: run::mutex::MutexWaiters::default(),
+            plans: run::prepare::plans::PlanCache::new(),
             accepted_specs: SuccessCache::default(),
-            definitions: definitions::DefinitionCache::new(),
-            stores: stores::Stores::new(client.clone(), settings.stores.clone()),
-            redactors: redaction::Redactors::default(),
-            caches: reconcile::Caches::default(),
-            events: events::EventRecorder::start(&client, settings.instance.clone()),
+            definitions: run::prepare::definitions::DefinitionCache::new(),
+            stores: run::results::stores::Stores::new(client.clone(), settings.stores.clone()),
+            redactors: run::results::redaction::Redactors::default(),
+            caches: driver::Caches::default(),
+            events: driver::events::EventRecorder::start(&client, settings.instance.clone()),
             kubernetes_version: version.git_version.into(),
             client,
             metrics,
@@ -189,10 +151,10 @@ impl Operator {
             .clone()
             .stream()
             .map(|run| ObjectRef::<CachedRun>::new(&run.name).within(run.namespace.as_deref().unwrap_or_default()));
-        let specs = cached_run::SpecPool::default();
+        let specs = watched::cached_run::SpecPool::default();
         let (store, writer) = reflector::store();
-        let watched = watch::watch(ctx.client.clone(), settings.namespace.as_deref());
-        let mut reserve_memory = cached_content::reserve_memory(&store);
+        let watched = driver::watch::watch(ctx.client.clone(), settings.namespace.as_deref());
+        let mut reserve_memory = watched::content::reserve_memory(&store);
         let keep = move |run: &mut CachedRun| {
             reserve_memory(run);
             specs.intern(run);
@@ -214,13 +176,13 @@ impl Operator {
             shutdown.clone(),
         ));
         controllers.spawn(schedule::run(ctx.clone(), settings.namespace.clone(), owned, shutdown.clone()));
-        controllers.spawn(template_status::run(ctx.clone(), settings.namespace, shutdown.clone()));
+        controllers.spawn(template::run(ctx.clone(), settings.namespace, shutdown.clone()));
         let gauges = tokio::spawn(update_run_gauges(store.clone(), ctx.clone()));
         let (pods, shared) = (ctx.clusters.operator_cluster().pods.clone(), ctx.clone());
         let heartbeat =
             tokio::spawn(pods.detect_interruptions(move |version| *shared.kubernetes_version.lock() = version));
-        let controller = soakrun::RunController::new(ctx, settings.concurrency);
-        controllers.spawn(reconcile::run(Arc::new(controller), store, watched, wakes, shutdown));
+        let controller = run::RunController::new(ctx, settings.concurrency);
+        controllers.spawn(driver::run(Arc::new(controller), store, watched, wakes, shutdown));
         controllers.join_all().await;
         gauges.abort();
         heartbeat.abort();
@@ -241,7 +203,7 @@ fn remove_deleted_series(metrics: &Metrics, event: &Event<CachedRun>, store: &St
 
 /// Waits for the memory of a spec. A spec that is too large isn't parsed, but its text may be read.
 async fn acquire_spec_memory(namespace: &str, bytes: usize) -> FairPermit {
-    soak_net::memory::acquire(namespace, bytes.min(MAX_TREE)).await
+    soak_limits::memory::acquire(namespace, bytes.min(MAX_TREE)).await
 }
 
 /// Reconciles all active runs, because the API server responds again. Otherwise they would wait for up to a minute.

@@ -4,15 +4,15 @@ use std::{collections::BTreeMap, time::Duration};
 
 use chrono::DateTime;
 
-use super::{ErrorClass, Metrics, RunState, ScheduleState, StatusWrite, Timed};
+use super::{ErrorClass, Metrics, RunView, ScheduleState, StatusWrite, Timed};
 use soak_api::{
-    monitor::{AlertPolicy, Severity},
-    status::{
-        Alert, AlertState, Alerts, CheckResult, CheckStatus, ChecksState, Evidence, LoadStatus, Outcome, SoakRunStatus,
+    checkpoint::{
+        Alert, AlertState, Alerts, CheckResult, CheckStatus, ChecksState, Evidence, LoadStatus, Outcome, RunState,
     },
+    spec::monitor::{AlertPolicy, Severity},
 };
 
-fn status() -> SoakRunStatus {
+fn status() -> RunState {
     let at = DateTime::from_timestamp(1_700_000_000, 0);
     let check = CheckResult {
         status: CheckStatus { name: "latency".into(), outcome: Outcome::Failed, message: String::new() },
@@ -31,7 +31,7 @@ fn status() -> SoakRunStatus {
         resolved_at: None,
         cause: String::new(),
     };
-    SoakRunStatus {
+    RunState {
         started_at: at,
         finished_at: at,
         succeeded_at: at,
@@ -39,7 +39,7 @@ fn status() -> SoakRunStatus {
         checks: Some(Box::new(ChecksState { results: vec![check], ..ChecksState::default() })),
         alerts: Some(Alerts { items: vec![alert], ..Alerts::default() }),
         loads: vec![LoadStatus { name: "shop".into(), ..LoadStatus::default() }],
-        ..SoakRunStatus::default()
+        ..RunState::default()
     }
 }
 
@@ -48,7 +48,7 @@ impl Metrics {
     pub fn example() -> Self {
         let (namespace, run) = ("team-a", "switchover");
         let metrics = Self::new("1.2.3");
-        metrics.set_run(namespace, run, RunState { status: &status(), schedule: "nightly", faults: &["kill"] });
+        metrics.set_run(namespace, run, RunView { status: &status(), schedule: "nightly", faults: &["kill"] });
         metrics.set_monitors(namespace, run, &[("memory".into(), 1e6, 2e6)]);
         metrics.record_cycle(namespace, run, "Succeeded");
         for timed in [Timed::Cycle, Timed::Phase("activation"), Timed::Step("restore"), Timed::Recovery("kill")] {

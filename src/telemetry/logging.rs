@@ -282,5 +282,4 @@ impl Visit for FieldCollector<'_> {
 }
 
 #[cfg(test)]
-#[path = "logging_tests.rs"]
 mod tests;

@@ -14,7 +14,7 @@ use prometheus::{
 use super::{
     families,
     run_series::{RunSeries, Timed, Update},
-    run_state::RunState,
+    run_state::RunView,
     schedule_series::{ScheduleSeries, ScheduleState},
 };
 use soak_api::names;
@@ -262,7 +262,7 @@ impl Metrics {
     }
 
     /// Replaces the series that follow from the status of a run. Its other series can be updated only after this.
-    pub fn set_run(&self, namespace: &str, run: &str, state: RunState<'_>) {
+    pub fn set_run(&self, namespace: &str, run: &str, state: RunView<'_>) {
         self.update(namespace, run, Update::State(state));
     }
 
@@ -388,5 +388,4 @@ fn register<C: Collector + Clone + 'static>(registry: &Registry, metric: prometh
 }
 
 #[cfg(test)]
-#[path = "metrics_tests.rs"]
 mod tests;

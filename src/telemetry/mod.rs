@@ -16,6 +16,6 @@ pub use health::{Health, Report};
 pub use logging::{LogFormat, LoggingError};
 pub use metrics::{ErrorClass, Limits, Metrics, StatusWrite};
 pub use run_series::Timed;
-pub use run_state::{RunState, timestamp};
+pub use run_state::{RunView, timestamp};
 pub use schedule_series::ScheduleState;
 pub use traces::Traces;

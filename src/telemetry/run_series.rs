@@ -13,9 +13,9 @@ use prometheus::{
 use super::{
     families::{self, Exposition, Family, LimitExceeded, Sample, Value},
     metrics::Limits,
-    run_state::RunState,
+    run_state::RunView,
 };
-use soak_net::fair::{FairPermit, FairSemaphore};
+use soak_limits::fair::{FairPermit, FairSemaphore};
 
 /// Upper bounds in seconds. Phases can be short requests or restores that take hours.
 const BUCKETS: [f64; 16] =
@@ -41,7 +41,7 @@ pub(super) enum Update<'a> {
     Count(&'static Family, Option<&'static str>, f64),
     /// Adds a duration in seconds to a histogram, or only creates the histogram.
     Observe(Timed<'a>, Option<f64>),
-    State(RunState<'a>),
+    State(RunView<'a>),
     /// Replaces the lowest and the highest sample of each monitor.
     Monitors(&'a [(String, f64, f64)]),
 }
@@ -140,7 +140,7 @@ impl RunSeries {
     }
 
     /// Returns a permit for a new run. At the limit, it replaces the run of its namespace that finished first.
-    fn admit(&self, runs: &mut Runs, namespace: &str, state: RunState<'_>) -> Option<FairPermit> {
+    fn admit(&self, runs: &mut Runs, namespace: &str, state: RunView<'_>) -> Option<FairPermit> {
         self.run_permits.try_acquire(namespace).or_else(|| {
             let own = runs.range((namespace.to_owned(), String::new())..).take_while(|((it, _), _)| it == namespace);
             let (finished_at, oldest) = own.filter_map(|(key, (series, _))| Some((series.finished_at?, key))).min()?;
@@ -166,7 +166,7 @@ impl RunSeries {
         Some(histogram)
     }
 
-    fn set_state(&self, series: &mut Series, namespace: &str, state: RunState<'_>) -> Result<(), LimitExceeded> {
+    fn set_state(&self, series: &mut Series, namespace: &str, state: RunView<'_>) -> Result<(), LimitExceeded> {
         series.finished_at = state.status.finished_at.map(|at| at.timestamp_millis());
         series.state = state.summary();
         series.state_permits.clear();

@@ -8,8 +8,8 @@ use chrono::{DateTime, Utc};
 
 use super::families::{self, Sample, Value};
 use soak_api::{
-    monitor::Severity,
-    status::{AlertState, Alerts, CheckResult, LoadStatus, Outcome, SoakRunStatus},
+    checkpoint::{AlertState, Alerts, CheckResult, LoadStatus, Outcome, RunState},
+    spec::monitor::Severity,
 };
 
 /// Upper bounds of the latency of requests in seconds.
@@ -17,8 +17,8 @@ const LATENCY_BUCKETS: [f64; 14] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1
 
 /// State of a run.
 #[derive(Clone, Copy)]
-pub struct RunState<'a> {
-    pub status: &'a SoakRunStatus,
+pub struct RunView<'a> {
+    pub status: &'a RunState,
     /// Name of the schedule that has started the run, or an empty string.
     pub schedule: &'a str,
     /// Names of the steps and injections that inject a fault.
@@ -30,7 +30,7 @@ pub fn timestamp(at: DateTime<Utc>) -> f64 {
     at.timestamp_millis() as f64 / 1e3
 }
 
-impl RunState<'_> {
+impl RunView<'_> {
     /// Returns the series that each run has.
     pub(super) fn summary(self) -> Vec<Sample> {
         let Self { status, schedule, .. } = self;

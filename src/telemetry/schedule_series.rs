@@ -14,7 +14,7 @@ use super::{
     families::{self, Exposition, LimitExceeded, Sample},
     metrics::Limits,
 };
-use soak_net::fair::{FairPermit, FairSemaphore};
+use soak_limits::fair::{FairPermit, FairSemaphore};
 
 const LABEL: &str = "schedule";
 

@@ -12,21 +12,16 @@ use opentelemetry_sdk::trace::{SpanData, SpanEvents, SpanLinks};
 
 use soak_api::{
     SoakRun,
-    status::{
-        Failure, Outcome, OutputValue, PhaseStatus, RunPhase, SectionKind, SectionStatus, SoakRunStatus, StepState,
+    checkpoint::{
+        Failure, Outcome, OutputValue, PhaseStatus, RunPhase, RunState, SectionKind, SectionStatus, StepState,
         StepStatus,
     },
-    step::InjectStep,
+    spec::step::InjectStep,
 };
-use soak_plan::{Plan, StepKey, trace::Trace};
+use soak_plan::{Plan, StepKey, run::trace::Trace};
 
 /// Returns the spans that have ended with a change of the status.
-pub(super) fn ended(
-    run: &SoakRun,
-    plan: Option<&Plan>,
-    before: &SoakRunStatus,
-    after: &SoakRunStatus,
-) -> Vec<SpanData> {
+pub(super) fn ended(run: &SoakRun, plan: Option<&Plan>, before: &RunState, after: &RunState) -> Vec<SpanData> {
     let trace = Trace::new(&run.uid().unwrap_or_default(), after.attempt);
     let mut builder = Builder { run, plan, run_attempt: after.attempt, trace, spans: Vec::new() };
     let is_same_attempt = before.attempt == after.attempt;
@@ -56,7 +51,7 @@ struct Builder<'a> {
 type Times = (Option<DateTime<Utc>>, Option<DateTime<Utc>>);
 
 impl Builder<'_> {
-    fn add_run(&mut self, status: &SoakRunStatus) {
+    fn add_run(&mut self, status: &RunState) {
         let error = (status.phase == RunPhase::Failed).then_some(status.reason.as_str());
         let attributes = [
             KeyValue::new("soak.verdict", status.phase.as_str()),

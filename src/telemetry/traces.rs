@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tracing::warn;
 
 use super::spans;
-use soak_api::{SoakRun, status::SoakRunStatus};
+use soak_api::{SoakRun, checkpoint::RunState};
 use soak_plan::Plan;
 
 /// Maximum number of spans that wait for their export.
@@ -63,7 +63,7 @@ impl Traces {
     }
 
     /// Exports the spans that have ended with a change of the status of a run.
-    pub fn record_transition(&self, run: &SoakRun, plan: Option<&Plan>, before: &SoakRunStatus, after: &SoakRunStatus) {
+    pub fn record_transition(&self, run: &SoakRun, plan: Option<&Plan>, before: &RunState, after: &RunState) {
         for span in spans::ended(run, plan, before, after) {
             let Ok(place) = self.places.clone().try_acquire_owned() else {
                 return warn!("dropped spans, because the collector is too slow");

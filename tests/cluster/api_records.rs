@@ -12,10 +12,10 @@ use serde_json::json;
 
 use crate::support::{Namespace, wait_for};
 use soak_api::{
+    checkpoint::{Outcome, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
     records::{CycleRecord, Environment, LogTail, MAX_RECORD_BYTES, RunRef, SummaryRecord},
-    status::{Outcome, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
 };
-use soak_net::results::{self, ConfigMapRecord, RecordPart, record_name};
+use soak_store::{ConfigMapRecord, RecordPart, record_name};
 
 /// Creates a run that owns the records. No operator executes it.
 async fn create_owner(namespace: &Namespace) -> RunRef {
@@ -74,11 +74,11 @@ async fn record_is_stored_once_and_immutable() {
     let namespace = Namespace::create("records").await;
     let run = create_owner(&namespace).await;
     let first = ConfigMapRecord::from(&record(&run, 1, "first\n"));
-    let stored = results::store_record(namespace.client.clone(), &first).await.unwrap();
+    let stored = soak_store::store_record(namespace.client.clone(), &first).await.unwrap();
     assert_eq!((stored.digest.as_str(), stored.adopted), (first.text().digest(), false));
 
     let later = ConfigMapRecord::from(&record(&run, 1, "later\n"));
-    let adopted = results::store_record(namespace.client.clone(), &later).await.unwrap();
+    let adopted = soak_store::store_record(namespace.client.clone(), &later).await.unwrap();
     assert_eq!((adopted.digest, adopted.adopted), (stored.digest, true), "the stored record takes precedence");
 
     let change = Patch::Merge(json!({"data": {"record.json": "{}"}}));
@@ -95,8 +95,8 @@ async fn largest_record_is_accepted() {
     let run = create_owner(&namespace).await;
     let large = ConfigMapRecord::from(&record(&run, 1, &"\"\\ a line that JSON escapes\n".repeat(1_200)));
     assert!(large.text().is_truncated() && large.text().text().len() > MAX_RECORD_BYTES / 4);
-    results::store_record(namespace.client.clone(), &large).await.unwrap();
-    let read = results::read_records(namespace.client.clone(), &namespace.name, &run.uid).await.unwrap();
+    soak_store::store_record(namespace.client.clone(), &large).await.unwrap();
+    let read = soak_store::read_records(namespace.client.clone(), &namespace.name, &run.uid).await.unwrap();
     assert!(read[0].is_intact && read[0].cycle().unwrap().truncated);
     namespace.delete().await;
 }
@@ -108,10 +108,11 @@ async fn config_map_of_other_client_is_neither_adopted_nor_deleted() {
     let record = ConfigMapRecord::from(&record(&run, 1, ""));
     let other = json!({"metadata": {"name": record.name()}, "data": {"a": "b"}});
     maps(&namespace).create(&PostParams::default(), &serde_json::from_value(other).unwrap()).await.unwrap();
-    let error = results::store_record(namespace.client.clone(), &record).await.unwrap_err();
+    let error = soak_store::store_record(namespace.client.clone(), &record).await.unwrap_err();
     assert!(!error.is_transient() && error.to_string().contains("was not created for this run"), "{error}");
-    let deleted =
-        results::delete_records(namespace.client.clone(), &namespace.name, &run.uid, &[record.name()]).await.unwrap();
+    let deleted = soak_store::delete_records(namespace.client.clone(), &namespace.name, &run.uid, &[record.name()])
+        .await
+        .unwrap();
     assert_eq!((deleted.count, deleted.skipped), (0, vec![record.name()]));
     namespace.delete().await;
 }
@@ -121,24 +122,25 @@ async fn many_records_are_read_in_order_and_deleted_by_name() {
     let namespace = Namespace::create("records").await;
     let run = create_owner(&namespace).await;
     let client = || namespace.client.clone();
-    results::store_record(client(), &(&SummaryRecord { run: run.clone(), ..SummaryRecord::default() }).into())
+    soak_store::store_record(client(), &(&SummaryRecord { run: run.clone(), ..SummaryRecord::default() }).into())
         .await
         .unwrap();
     // More than one page of a list.
     for cycle in (1..=40).rev() {
-        results::store_record(client(), &(&record(&run, cycle, "")).into()).await.unwrap();
+        soak_store::store_record(client(), &(&record(&run, cycle, "")).into()).await.unwrap();
     }
-    let parts = |records: Vec<results::StoredRecord>| records.into_iter().map(|record| record.part).collect::<Vec<_>>();
+    let parts =
+        |records: Vec<soak_store::StoredRecord>| records.into_iter().map(|record| record.part).collect::<Vec<_>>();
     let expected: Vec<RecordPart> = (1..=40).map(RecordPart::Cycle).chain([RecordPart::Summary]).collect();
-    assert_eq!(parts(results::read_records(client(), &namespace.name, &run.uid).await.unwrap()), expected);
+    assert_eq!(parts(soak_store::read_records(client(), &namespace.name, &run.uid).await.unwrap()), expected);
 
     let names: Vec<String> = (0..=39).map(|cycle| record_name(&run, RecordPart::Cycle(cycle))).collect();
     assert_eq!(
-        results::delete_records(client(), &namespace.name, &run.uid, &names).await.unwrap().count,
+        soak_store::delete_records(client(), &namespace.name, &run.uid, &names).await.unwrap().count,
         39,
         "cycle 0 does not exist"
     );
-    let left = parts(results::read_records(client(), &namespace.name, &run.uid).await.unwrap());
+    let left = parts(soak_store::read_records(client(), &namespace.name, &run.uid).await.unwrap());
     assert_eq!(left, [RecordPart::Cycle(40), RecordPart::Summary]);
     namespace.delete().await;
 }
@@ -147,10 +149,10 @@ async fn many_records_are_read_in_order_and_deleted_by_name() {
 async fn records_are_deleted_with_their_run() {
     let namespace = Namespace::create("records").await;
     let run = create_owner(&namespace).await;
-    results::store_record(namespace.client.clone(), &(&record(&run, 1, "")).into()).await.unwrap();
+    soak_store::store_record(namespace.client.clone(), &(&record(&run, 1, "")).into()).await.unwrap();
     namespace.runs().delete(&run.name, &DeleteParams::default()).await.unwrap();
     wait_for("the deletion of the record", || async {
-        let left = results::read_records(namespace.client.clone(), &namespace.name, &run.uid).await.ok()?;
+        let left = soak_store::read_records(namespace.client.clone(), &namespace.name, &run.uid).await.ok()?;
         left.is_empty().then_some(())
     })
     .await;
@@ -161,7 +163,7 @@ async fn records_are_deleted_with_their_run() {
 async fn missing_and_terminating_namespaces_have_clear_errors() {
     let namespace = Namespace::create("records").await;
     let run = create_owner(&namespace).await;
-    let error = results::store_record(
+    let error = soak_store::store_record(
         namespace.client.clone(),
         &(&record(&RunRef { namespace: "no-such-namespace".into(), ..run.clone() }, 1, "")).into(),
     )
@@ -177,7 +179,7 @@ async fn missing_and_terminating_namespaces_have_clear_errors() {
     maps.create(&PostParams::default(), &serde_json::from_value(held).unwrap()).await.unwrap();
     let namespaces: Api<k8s_openapi::api::core::v1::Namespace> = Api::all(namespace.client.clone());
     namespaces.delete(&namespace.name, &DeleteParams::default()).await.unwrap();
-    let error = results::store_record(namespace.client.clone(), &(&record(&run, 2, "")).into()).await.unwrap_err();
+    let error = soak_store::store_record(namespace.client.clone(), &(&record(&run, 2, "")).into()).await.unwrap_err();
     let release = Patch::Merge(json!({"metadata": {"finalizers": null}}));
     maps.patch("held", &PatchParams::default(), &release).await.unwrap();
     assert!(!error.is_transient() && error.to_string().contains("is being deleted"), "{error}");

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 
 use crate::support::{Namespace, Operator, is_running, script, step, wait_for};
-use soak_api::{SoakRun, names::label, status::RunPhase};
+use soak_api::{SoakRun, checkpoint::RunPhase, names::label};
 
 /// Run attempt, cycle, phase and step of a pod.
 type StepKey = [String; 4];

@@ -10,7 +10,7 @@ use crate::{
     monitors::Prometheus,
     support::{Operator, operator_image, plugin, process::free_port, wait_for},
 };
-use soak_api::status::RunPhase;
+use soak_api::checkpoint::RunPhase;
 
 /// Returns a run with a load, a fault, a monitor with an alert, a check and a boolean output.
 fn spec() -> Value {

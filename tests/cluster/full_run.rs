@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::support::{Namespace, Operator, script};
-use soak_api::status::RunPhase;
+use soak_api::checkpoint::RunPhase;
 
 #[tokio::test]
 async fn run_passes_outputs_between_steps_and_stores_all_records() {

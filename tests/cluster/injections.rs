@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 use crate::support::{Namespace, Operator, is_running, script, wait_for};
 use soak_api::{
     FailureInjection,
-    failureinjection::{EntryState, InjectionPhase, RevertAction},
+    status::injection::{EntryState, InjectionPhase, RevertAction},
 };
 
 /// Creates a namespace that allows injections, with the permissions that they need.

@@ -9,7 +9,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, Operator, is_condition, script, step, wait_for};
-use soak_api::{ConditionStatus, SoakRun, condition, status::RunPhase};
+use soak_api::{ConditionStatus, SoakRun, checkpoint::RunPhase, status::condition};
 
 #[expect(clippy::needless_pass_by_value, reason = "callers pass literals")]
 fn phases(steps: Value) -> Value {

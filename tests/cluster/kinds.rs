@@ -8,8 +8,8 @@ use crate::{
     support::{Namespace, wait_for},
 };
 use soak_api::{
-    failureinjection::{EntryState, InjectionPhase},
-    status::RunPhase,
+    checkpoint::RunPhase,
+    status::injection::{EntryState, InjectionPhase},
 };
 
 /// The kind `Widget` in an API group that only one test uses.

@@ -19,8 +19,8 @@ use serde_json::{Value, json};
 use crate::support::{Namespace, Operator, is_condition, is_running, kubeconfig, phase, script, step, wait_for};
 use soak_api::{
     ConditionStatus, SoakRun,
+    checkpoint::{RunPhase, StepState},
     names::label,
-    status::{RunPhase, StepState},
 };
 
 /// Condition that a run meets in one of its phases.
@@ -246,7 +246,7 @@ async fn foreground_deletion_executes_cleanup() {
     namespace.runs().delete("fore", &DeleteParams::foreground()).await.unwrap();
     let is_in_cleanup = |run: &SoakRun| {
         let section = run.status.as_ref().and_then(|status| status.current_section.as_ref());
-        section.is_some_and(|it| it.section == soak_api::status::SectionKind::Cleanup)
+        section.is_some_and(|it| it.section == soak_api::checkpoint::SectionKind::Cleanup)
     };
     namespace.wait_until("fore", "started its cleanup", is_in_cleanup).await;
     let leases: Api<k8s_openapi::api::coordination::v1::Lease> =

@@ -8,7 +8,7 @@ use crate::support::{
     Namespace, Operator,
     bucket::{Bucket, Fault, SECRET},
 };
-use soak_api::{SoakRun, status::RunPhase};
+use soak_api::{SoakRun, checkpoint::RunPhase};
 
 const CYCLES: u32 = 1_000;
 const CRASHES: u32 = 10;

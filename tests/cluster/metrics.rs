@@ -14,7 +14,7 @@ use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, kubeconfig, script, wait_for};
-use soak_api::status::RunPhase;
+use soak_api::checkpoint::RunPhase;
 
 /// Operator with known ports.
 struct MeasuredOperator {

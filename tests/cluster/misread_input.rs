@@ -13,7 +13,7 @@ use crate::{
     sidecar_webhook,
     support::{Namespace, Operator, is_running, plugin, script, step, wait_for},
 };
-use soak_api::status::RunPhase;
+use soak_api::checkpoint::RunPhase;
 
 #[expect(clippy::needless_pass_by_value, reason = "callers pass literals")]
 fn spec(steps: Value) -> Value {

@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use crate::support::{Namespace, Operator, is_condition, script, wait_for};
 use soak_api::{
     ConditionStatus, SoakRun,
-    status::{Alert, AlertState, RunPhase},
+    checkpoint::{Alert, AlertState, RunPhase},
 };
 
 /// Creates a namespace with the permissions that the monitors need.

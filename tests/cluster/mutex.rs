@@ -8,7 +8,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, Operator, phase, wait_for};
-use soak_api::{SoakRun, names::reason, status::RunPhase};
+use soak_api::{SoakRun, checkpoint::RunPhase, names::reason};
 
 fn spec(seconds: u32) -> Value {
     json!({"mutex": {"name": "hubs"}, "phases": [{"name": "work", "steps": [{"name": "nap", "sleep": {"duration": format!("{seconds}s")}}]}]})

@@ -9,7 +9,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, Operator, is_condition, script};
-use soak_api::{ConditionStatus, SoakRun, status::RunPhase};
+use soak_api::{ConditionStatus, SoakRun, checkpoint::RunPhase};
 
 fn single_step(step: Value) -> Value {
     let mut step = step;

@@ -11,7 +11,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, Operator, phase, script, wait_for};
-use soak_api::{SoakRun, status::RunPhase};
+use soak_api::{SoakRun, checkpoint::RunPhase};
 
 /// Returns a pod step with further fields in the spec of its template. `container` has fields of the container.
 fn script_with(text: &str, fields: &Value) -> Value {

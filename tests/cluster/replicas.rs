@@ -10,7 +10,7 @@ use crate::{
     crash::PodRecorder,
     support::{Namespace, Operator, script, wait_for},
 };
-use soak_api::status::RunPhase;
+use soak_api::checkpoint::RunPhase;
 
 /// Duration of a lease.
 const LEASE: Duration = Duration::from_secs(15);

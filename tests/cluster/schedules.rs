@@ -11,7 +11,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, Operator, plugin, wait_for};
-use soak_api::{Condition, ConditionStatus, SoakRun, SoakSchedule, condition, status::RunPhase};
+use soak_api::{Condition, ConditionStatus, SoakRun, SoakSchedule, checkpoint::RunPhase, status::condition};
 
 /// Returns the template of a run that waits for its verdict in a ConfigMap.
 fn run_template() -> Value {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::support::{Namespace, Operator, script, step, wait_for};
 use soak_api::{
     SoakRun,
-    status::{RunPhase, StepStatus},
+    checkpoint::{RunPhase, StepStatus},
 };
 
 /// Creates a namespace with the permissions that the steps need.

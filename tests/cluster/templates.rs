@@ -8,7 +8,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, Operator, wait_for};
-use soak_api::{ConditionStatus, SoakRun, SoakTemplate, condition, status::RunPhase};
+use soak_api::{ConditionStatus, SoakRun, SoakTemplate, checkpoint::RunPhase, status::condition};
 
 fn template(step: &str) -> Value {
     json!({

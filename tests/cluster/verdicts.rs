@@ -9,7 +9,7 @@ use crate::support::{
     bucket::{Bucket, SECRET},
     plugin,
 };
-use soak_api::{names::event, status::RunPhase};
+use soak_api::{checkpoint::RunPhase, names::event};
 
 async fn create_namespace() -> Namespace {
     let namespace = Namespace::create("verdicts").await;

@@ -17,8 +17,8 @@ use soak_api::{ObjectStore, records::RunRef};
 use soak_net::{
     cluster::client::connect_restricted,
     request::{Networks, Request, bounded_client, send},
-    results::{self, StoreSettings, TenantClient},
 };
+use soak_store::{StoreSettings, TenantClient};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -85,7 +85,7 @@ async fn object_store_with_name_of_denied_address_is_not_connected() {
             let client =
                 TenantClient { client: bounded_client(TIMEOUT, &networks).unwrap(), networks: networks.clone() };
             let settings = StoreSettings { tenant_client: Some(client), ..StoreSettings::default() };
-            let store = results::connect(&spec, Some(&secret), &settings).unwrap();
+            let store = soak_store::connect(&spec, Some(&secret), &settings).unwrap();
             let run = RunRef { name: "r".into(), namespace: "n".into(), uid: "u".into(), attempt: 1 };
             assert!(store.check_access(&run).await.is_err());
             assert_eq!(trap.connections() > 0, reached, "{host}");

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
 use crate::support::{Namespace, Operator, phase};
-use soak_api::status::RunPhase;
+use soak_api::checkpoint::RunPhase;
 
 /// Performs each attack once, and waits until its run has failed. A new `round` repeats the attacks.
 pub async fn attack(attacker: &Namespace, round: u32) {

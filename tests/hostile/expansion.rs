@@ -7,17 +7,17 @@ use crate::memory::bounded;
 use soak_api::{
     SoakRun,
     names::{self, label},
-    soaktemplate::SoakTemplateSpec,
+    spec::soaktemplate::SoakTemplateSpec,
 };
+use soak_expr::{Condition, ExprError, Scope, Template, VariableNames, render_json};
 use soak_net::{
     cluster::{kubeconfig, pod_summary::PodSummary},
     request::{Networks, Request},
 };
 use soak_plan::{
     Observations, Plan, Validation,
-    expr::{Condition, ExprError, Scope, Template, VariableNames, render_json},
-    injection::fields::{guard_operations, patched_fields, revert_operations},
-    template,
+    patch::fields::{guard_operations, patched_fields, revert_operations},
+    run::template,
 };
 
 /// Returns parameters that the API server accepts. The value of `long` has 240 KB.

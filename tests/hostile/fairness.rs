@@ -19,7 +19,12 @@ use tower::BoxError;
 
 use crate::support::{Namespace, Operator, wait_for};
 use soak_actions::monitors::{MonitorCluster, MonitorContext, Monitors};
-use soak_api::{FailureInjection, failureinjection::InjectionPhase};
+use soak_api::{FailureInjection, status::injection::InjectionPhase};
+use soak_expr::Scope;
+use soak_limits::{
+    fair::{self, FairSemaphore},
+    memory::BUDGET,
+};
 use soak_net::{
     cluster::{
         OnWatchFailure, RunRef, Wake, WakeupKind,
@@ -27,11 +32,8 @@ use soak_net::{
         kinds::Kind,
         watches::Watches,
     },
-    fair::{self, FairSemaphore},
-    memory::BUDGET,
     request::{self, Networks, send},
 };
-use soak_plan::expr::Scope;
 
 fn account(namespace: &str) -> Account {
     Account { namespace: namespace.into(), name: "soak".into() }

@@ -22,24 +22,23 @@ use kubectl_soak::report::{self, RunRecords};
 use soak_actions::monitors::{MonitorCluster, MonitorContext, Monitors};
 use soak_api::{
     FailureInjection, SoakRun, SoakRunSpec, SoakSchedule,
-    soaktemplate::SoakTemplateSpec,
-    status::{BaselineData, OutputValue},
+    checkpoint::{BaselineData, OutputValue},
+    spec::soaktemplate::SoakTemplateSpec,
 };
 use soak_engine::{
     self, injection,
     schedule::{self, ScheduleObservation},
 };
+use soak_expr::{Condition, Scope, Template, VariableNames};
 use soak_net::{
     cluster::{client::Account, kubeconfig, pod_summary::PodSummary},
     request::Networks,
-    results::{RecordPart, RunLog, StoredRecord},
 };
 use soak_plan::{
-    Effect, Observations, Plan, RecordObservation, StepObservation, StepResult, Validation,
-    expr::{Condition, Scope, Template, VariableNames},
-    injection::{InjectionObservations, InjectionPlan},
-    template,
+    Effect, Observations, Plan, RecordObservation, StepObservation, StepResult, Validation, injection::InjectionPlan,
+    protocol::injection::InjectionObservations, run::template,
 };
+use soak_store::{RecordPart, RunLog, StoredRecord};
 
 /// A change of one node of a document.
 #[derive(Clone, Debug)]
@@ -317,7 +316,7 @@ fn record_never_causes_panic() {
 /// Returns an object with the fields of a pod, a Job and their metrics.
 fn response() -> Value {
     let mut object = examples("Pod").remove(0);
-    object["metadata"]["name"] = soak_plan::names::attempt_name("r", "u", &steps::key()).into();
+    object["metadata"]["name"] = soak_plan::run::names::attempt_name("r", "u", &steps::key()).into();
     object
 }
 

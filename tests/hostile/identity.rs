@@ -17,14 +17,12 @@ use crate::{
     support::{Namespace, Operator},
 };
 use soak_api::{ObjectStore, records::RunRef};
-use soak_net::{
-    cluster::{
-        Cluster, OnWatchFailure, Wake,
-        client::{Account, ImpersonatingClients},
-        kinds::{KindCache, group_version_kind},
-    },
-    results::{self, ImmutableConfigMap, StoreSettings},
+use soak_net::cluster::{
+    Cluster, OnWatchFailure, Wake,
+    client::{Account, ImpersonatingClients},
+    kinds::{KindCache, group_version_kind},
 };
+use soak_store::{ImmutableConfigMap, StoreSettings};
 
 /// The variable that contains the spec of the object store for [`use_store_with_identity`].
 const SPEC: &str = "SOAK_TEST_STORE";
@@ -37,7 +35,7 @@ async fn use_store_with_identity() {
     let spec: ObjectStore = serde_json::from_str(&spec).unwrap();
     // The plugin allows the URL of the run, the operator allows URLs of the administrator.
     let settings = StoreSettings { allowed_urls: vec![spec.url.clone()], ..StoreSettings::default() };
-    if let Ok(store) = results::connect(&spec, None, &settings) {
+    if let Ok(store) = soak_store::connect(&spec, None, &settings) {
         let run = RunRef { name: "r".into(), namespace: "n".into(), uid: "u".into(), attempt: 1 };
         let _ = store.check_access(&run).await;
     }

@@ -15,11 +15,13 @@ use tokio::sync::mpsc;
 use tower::BoxError;
 
 use soak_actions::faults::FaultSettings;
-use soak_net::{memory::BUDGET, request::Networks, results::StoreSettings};
+use soak_limits::memory::BUDGET;
+use soak_net::request::Networks;
 use soak_operator::{
     controller::{Operator, OperatorSettings},
     telemetry::{Health, Metrics},
 };
+use soak_store::StoreSettings;
 
 /// Maximum number of bytes that the operator can allocate for one input from a tenant or a server.
 pub const LIMIT: u64 = 16 << 20;

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
 use crate::support::{Namespace, Operator, phase};
-use soak_api::{FailureInjection, status::RunPhase};
+use soak_api::{FailureInjection, checkpoint::RunPhase};
 
 /// Number of runs and of injections that the attacker's quota allows.
 const QUOTA: u32 = 20;

@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 
 use crate::support::plugin_path;
 use soak_api::{
+    checkpoint::{RunPhase, RunState},
     names::label,
     records::{Environment, Provenance, RunRef, SummaryRecord, digest},
-    status::{RunPhase, SoakRunStatus},
 };
-use soak_net::results::{ImmutableConfigMap, RECORD_KEY};
+use soak_store::{ImmutableConfigMap, RECORD_KEY};
 
 /// A sequence that clears the screen, one that is a single character, and one that reverses the text after it.
 const SEQUENCES: &str = "\u{1b}[2J\r\u{9b}31m\u{202e}";
@@ -75,12 +75,8 @@ fn spec(fields: &Value) -> Value {
 
 /// Runs the plugin against an API server that has the run `nightly` and these records.
 async fn plugin(run_fields: Value, records: Vec<Value>, arguments: &'static [&'static str]) -> Output {
-    let status = SoakRunStatus {
-        phase: RunPhase::Failed,
-        attempt: 1,
-        spec_digest: "sha256:1".into(),
-        ..SoakRunStatus::default()
-    };
+    let status =
+        RunState { phase: RunPhase::Failed, attempt: 1, spec_digest: "sha256:1".into(), ..RunState::default() };
     let server = move |request: Request| {
         let path = request.uri().path();
         let (code, body) = if path.ends_with("/soakruns/nightly") {

@@ -17,7 +17,7 @@ use soak_api::{
     names::{condition_type::RECORDS_STORED, label},
     records::{RunRef, digest},
 };
-use soak_net::results::{RECORD_KEY, RecordPart, record_name};
+use soak_store::{RECORD_KEY, RecordPart, record_name};
 
 /// Replaces the ConfigMap of a record with one that has another duration and a correct digest.
 async fn forge(namespace: &Namespace, run: &SoakRun, cycle: u32) {

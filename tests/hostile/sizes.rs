@@ -26,17 +26,14 @@ use soak_api::{
     FailureInjection, SoakRun, SoakRunSpec, SoakTemplate, limits, names,
     records::{CycleRecord, Environment, RunRef},
 };
+use soak_expr::{Condition, Expression, Scope, render_json};
 use soak_net::{
-    cluster::client,
-    pages::Pages,
+    cluster::{client, pages::Pages},
     request::{self, Networks, Request},
-    results::{self, RecordPart, StoreSettings, StoredRecord, TenantClient},
 };
 use soak_operator::controller::{Cached, CachedRun};
-use soak_plan::{
-    Observations, Plan, Validation,
-    expr::{Condition, Expression, Scope, render_json},
-};
+use soak_plan::{Observations, Plan, Validation};
+use soak_store::{RecordPart, StoreSettings, StoredRecord, TenantClient};
 
 const MEBIBYTE: usize = 1 << 20;
 /// Maximum length of a list of [`small_objects`] that the operator parses.
@@ -451,11 +448,11 @@ fn store_run() -> RunRef {
     RunRef { name: "r".into(), namespace: "n".into(), uid: "u".into(), attempt: 1 }
 }
 
-fn connect_store(address: SocketAddr) -> results::ObjectStoreClient {
+fn connect_store(address: SocketAddr) -> soak_store::ObjectStoreClient {
     connect_store_at("s3://soak/results", address)
 }
 
-fn connect_store_at(url: &str, address: SocketAddr) -> results::ObjectStoreClient {
+fn connect_store_at(url: &str, address: SocketAddr) -> soak_store::ObjectStoreClient {
     let spec = json!({"url": url, "endpoint": format!("http://{address}"), "secretName": "s"});
     let keys = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AZURE_STORAGE_ACCOUNT_KEY"]
         .map(|key| (key.to_owned(), "eHh4".to_owned()));
@@ -464,7 +461,7 @@ fn connect_store_at(url: &str, address: SocketAddr) -> results::ObjectStoreClien
         networks: Networks::allow_all(),
     };
     let settings = StoreSettings { tenant_client: Some(client), ..StoreSettings::default() };
-    results::connect(&serde_json::from_value(spec).unwrap(), Some(&keys.into()), &settings).unwrap()
+    soak_store::connect(&serde_json::from_value(spec).unwrap(), Some(&keys.into()), &settings).unwrap()
 }
 
 /// Starts an object store without files that responds to each request for a list with the result of `list`.

@@ -14,9 +14,11 @@ use tower::BoxError;
 
 use crate::memory::bounded;
 use soak_actions::steps::{self, RunIdentity, StepContext, StepSettings};
-use soak_api::status::SectionKind;
-use soak_net::{clock, cluster::Cluster, fair, memory::BUDGET};
-use soak_plan::{Plan, StepKey, StepObservation, expr::Scope};
+use soak_api::checkpoint::SectionKind;
+use soak_expr::Scope;
+use soak_limits::{clock, fair, memory::BUDGET};
+use soak_net::cluster::Cluster;
+use soak_plan::{Plan, StepKey, StepObservation};
 
 /// Returns a cluster whose API server has `object` under all names and kinds. If it is null, the server only lists its kinds.
 pub fn cluster(object: &Value) -> Cluster {

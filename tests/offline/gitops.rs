@@ -8,7 +8,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use soak_plan::expr::{Condition, Scope};
+use soak_expr::{Condition, Scope};
 
 const KINDS: [&str; 4] = ["SoakRun", "FailureInjection", "SoakSchedule", "SoakTemplate"];
 /// Executes `script` with no more libraries than Argo CD offers, and fails unless the result equals `expected`.

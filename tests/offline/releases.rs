@@ -113,12 +113,12 @@ fn released_metrics_exist() {
 
 #[test]
 fn released_options_of_operator_exist() {
-    check_names("operator", &command_names::collect("soak-operator", soak_operator::operator::Options::command()));
+    check_names("operator", &command_names::collect("soak-operator", soak_operator::process::Options::command()));
 }
 
 #[test]
 fn released_commands_of_plugin_exist() {
-    check_names("plugin", &command_names::collect("kubectl soak", kubectl_soak::cli::Arguments::command()));
+    check_names("plugin", &command_names::collect("kubectl soak", kubectl_soak::commands::Arguments::command()));
 }
 
 #[test]

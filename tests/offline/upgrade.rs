@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::release::Release;
-use soak_api::{SoakRun, status::RunPhase};
+use soak_api::{SoakRun, checkpoint::RunPhase};
 use soak_plan::{Observations, Plan};
 
 #[test]

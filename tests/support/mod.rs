@@ -22,8 +22,9 @@ use kube::{
 use serde_json::{Value, json};
 
 use soak_api::{
-    ConditionStatus, SoakRun, condition,
-    status::{RunPhase, StepStatus},
+    ConditionStatus, SoakRun,
+    checkpoint::{RunPhase, StepStatus},
+    status::condition,
 };
 
 /// Time limit for each wait of a test. On a busy machine, a pod can take 20 times as long to start.

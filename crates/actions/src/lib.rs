@@ -4,7 +4,6 @@
 
 mod declared_containers;
 pub mod faults;
-pub mod helper;
 pub mod monitors;
 pub mod steps;
 

@@ -5,49 +5,31 @@
 
 #![warn(missing_docs)]
 
-// Tests of other crates include `records/samples.rs`, which therefore imports this crate by name.
-#[cfg(test)]
-extern crate self as soak_api;
-
 pub mod admission;
-pub mod cluster;
-pub mod condition;
-pub mod connection;
-pub mod criteria;
+pub mod checkpoint;
 pub mod duration;
-pub mod failureinjection;
-pub mod fault;
-pub mod fields;
 pub mod format;
 pub mod limits;
-pub mod load;
-pub mod monitor;
 pub mod names;
-pub mod notifications;
-pub mod object_store;
-pub mod phase;
 pub mod records;
-pub mod selector;
-pub mod soakrun;
-pub mod soakschedule;
-pub mod soaktemplate;
+pub mod spec;
 pub mod status;
-pub mod step;
 pub mod test_switches;
 pub mod text;
 pub mod unit;
 
 pub use admission::admission;
-pub use condition::{Condition, ConditionStatus};
+pub use checkpoint::RunState;
 pub use duration::Duration;
-pub use failureinjection::{FailureInjection, FailureInjectionSpec, FailureInjectionStatus};
-pub use object_store::ObjectStore;
-pub use phase::{ParallelStep, Phase, Retry, Step};
-pub use soakrun::{SoakRun, SoakRunSpec};
-pub use soakschedule::{SoakSchedule, SoakScheduleStatus};
-pub use soaktemplate::SoakTemplate;
-pub use status::SoakRunStatus;
-pub use step::StepBody;
+pub use spec::failureinjection::{FailureInjection, FailureInjectionSpec};
+pub use spec::object_store::ObjectStore;
+pub use spec::phase::{ParallelStep, Phase, Retry, Step};
+pub use spec::soakrun::{SoakRun, SoakRunSpec};
+pub use spec::soakschedule::{SoakSchedule, SoakScheduleStatus};
+pub use spec::soaktemplate::SoakTemplate;
+pub use spec::step::StepBody;
+pub use status::condition::{Condition, ConditionStatus};
+pub use status::injection::FailureInjectionStatus;
 
 /// Returns the custom resource definitions as JSON.
 ///

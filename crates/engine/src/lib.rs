@@ -10,24 +10,10 @@
 pub mod injection;
 pub mod monitor;
 pub mod schedule;
+mod time;
 
-mod checks;
-mod clock_skew;
-mod clusters;
-mod conditions;
-mod faults;
-mod hold;
 mod loads;
-mod mutex;
-mod notifications;
-mod objects;
-mod outages;
-mod phase;
-mod records;
 mod run;
-mod section;
-mod step;
-mod totals;
 mod verdict;
 
 #[cfg(test)]
@@ -35,17 +21,22 @@ mod tests;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use soak_api::{Condition, ConditionStatus, SoakRun, SoakRunStatus, condition, status::CheckpointError, text};
+use soak_api::{
+    Condition, ConditionStatus, RunState, SoakRun,
+    status::{condition, run::CheckpointError},
+    text,
+};
 use soak_plan::{
-    Effect, ObjectEvent, ObjectEventType, Observations, Plan, PlanError, Validation, observations::CATCH_UP_TIME,
+    Effect, ObjectEvent, ObjectEventType, Observations, Plan, PlanError, Validation,
+    protocol::observations::CATCH_UP_TIME,
 };
 
-pub use checks::baseline;
+pub use verdict::checks::baseline;
 pub use verdict::{FinalStatus, Summary, final_status, summarize};
 
 /// Next status of an object and the effects to perform.
 #[derive(Clone, Debug)]
-pub struct Decision<S = SoakRunStatus, E = Effect> {
+pub struct Decision<S = RunState, E = Effect> {
     /// Status to store. The write must use the resourceVersion of the object for which the decision was made.
     pub status: S,
     /// Effects to perform after the status is stored.
@@ -67,14 +58,14 @@ pub fn decide(
     let mut status = run.status.clone().unwrap_or_default();
     let mut context = Context::new(run, observations, now);
     match (status.checkpoint_error.clone(), plan) {
-        (Some(CheckpointError::Newer(_)), _) => conditions::require_upgrade(&mut status, &context),
+        (Some(CheckpointError::Newer(_)), _) => run::conditions::require_upgrade(&mut status, &context),
         (Some(CheckpointError::Unreadable), _) if !status.phase.is_final() => {
             run::fail_unreadable(&mut status, &mut context);
         }
         (_, Ok(plan)) => run::advance(plan, &mut status, &mut context),
         (_, Err(error)) => run::reject_spec(error, &mut status, &mut context),
     }
-    notifications::update(&mut status, &mut context);
+    run::notifications::update(&mut status, &mut context);
     Decision { status, effects: context.effects, wake_at: context.wake_at }
 }
 
@@ -90,7 +81,7 @@ pub fn wait_for_template(
     let mut status = run.status.clone().unwrap_or_default();
     let mut context = Context::new(run, &observations, now);
     run::wait_for_template(missing, &mut status, &mut context);
-    notifications::update(&mut status, &mut context);
+    run::notifications::update(&mut status, &mut context);
     Decision { status, effects: context.effects, wake_at: context.wake_at }
 }
 

@@ -1,4 +1,7 @@
 //! The kubectl plugin `kubectl soak` and the reports on runs.
 
-pub mod cli;
+mod cluster;
+pub mod commands;
+mod input;
+mod output;
 pub mod report;

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use kubectl_soak::cli::{self, Arguments};
+use kubectl_soak::commands::{self, Arguments};
 
 fn main() -> ExitCode {
-    cli::main(Arguments::parse())
+    commands::main(Arguments::parse())
 }

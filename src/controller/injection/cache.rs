@@ -9,21 +9,19 @@ use std::{
 use chrono::{DateTime, SubsecRound, Utc};
 use parking_lot::Mutex;
 
-use super::{
-    super::{
-        backoff::{Backoff, FailedTasks},
-        reconcile::{Caches, ReconcileFailures},
-    },
-    BACKOFF, MAX_REFUSAL_BACKOFF,
+use super::{BACKOFF, MAX_REFUSAL_BACKOFF};
+use crate::controller::driver::{
+    Caches, ReconcileFailures,
+    backoff::{Backoff, FailedTasks},
 };
 use soak_actions::faults::{InjectionIdentity, MAX_DECISION_AGE, RecoveryWatch};
-use soak_api::{FailureInjection, failureinjection::JournalEntry, names::reason, status::is_same_cluster};
-use soak_net::{
-    clock,
-    cluster::{Cluster, connections::RemoteLease, error::Class, object::SHORT_TIMEOUT_SECONDS},
-    fair::may_take,
+use soak_api::{FailureInjection, checkpoint::is_same_cluster, names::reason, status::injection::JournalEntry};
+use soak_limits::{clock, fair::may_take};
+use soak_net::cluster::{Cluster, connections::RemoteLease, error::Class, object::SHORT_TIMEOUT_SECONDS};
+use soak_plan::{
+    injection::{ActiveInjection, claims, find_conflict},
+    protocol::injection::{EntryObservation, TargetSearch},
 };
-use soak_plan::injection::{ActiveInjection, EntryObservation, TargetSearch, claims, find_conflict};
 
 /// Time for which a write can still have an effect after its response was lost. The API server cancels it after some
 /// time, and the operator doesn't act on old decisions.
@@ -415,8 +413,8 @@ mod tests {
     use super::{super::effects, *};
     use soak_api::{
         FailureInjectionSpec, FailureInjectionStatus,
-        failureinjection::{FieldChange, InjectionPhase, RevertAction},
         names::reason::CONNECTING,
+        status::injection::{FieldChange, InjectionPhase, RevertAction},
     };
     use soak_net::{
         cluster::{
@@ -426,7 +424,7 @@ mod tests {
         },
         request::Networks,
     };
-    use soak_plan::injection::InjectionEffect;
+    use soak_plan::protocol::injection::InjectionEffect;
 
     fn identity(name: &str, namespace: &str) -> InjectionIdentity {
         let [name, namespace, uid] = [name, namespace, name].map(str::to_owned);

@@ -5,7 +5,7 @@ use tracing::warn;
 use super::InjectionReconciler;
 use soak_actions::faults::InjectionIdentity;
 use soak_net::cluster::{Cluster, connections::KubeconfigRef};
-use soak_plan::injection::EntryObservation;
+use soak_plan::protocol::injection::EntryObservation;
 
 impl InjectionReconciler<'_> {
     /// Returns the cluster of the injection.

@@ -11,28 +11,22 @@ use kube::{Api, Resource, ResourceExt, api::DeleteParams};
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
-use super::{
-    super::reconcile::{ReconcileError, api_error},
-    CachedInjection, InjectionReconciler, write,
-};
+use super::{CachedInjection, InjectionReconciler, write};
+use crate::controller::driver::{ReconcileError, api_error};
 use soak_actions::faults::{self, FaultContext, InjectionIdentity, RecoveryWatch};
 use soak_api::{
     FailureInjection,
-    failureinjection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
-    fault::Fault,
     names::reason,
+    spec::fault::Fault,
+    status::injection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
 };
-use soak_net::{
-    cluster::{Cluster, client::CALL_DEADLINE},
-    memory::with_target_memory,
-};
+use soak_limits::memory::with_target_memory;
+use soak_net::cluster::{Cluster, client::CALL_DEADLINE};
 use soak_plan::{
     PlanError,
-    classify::is_outage,
-    injection::{
-        EntryObservation, InjectionEffect, InjectionObservations, InjectionPlan, RecoveryState, TargetSearch,
-        find_deleted_owner, find_overlap, find_restoring_injection,
-    },
+    injection::{InjectionPlan, find_deleted_owner, find_overlap, find_restoring_injection},
+    protocol::injection::{EntryObservation, InjectionEffect, InjectionObservations, RecoveryState, TargetSearch},
+    run::classify::is_outage,
 };
 
 /// Time for which a terminating target is checked every second, without a growing delay.
@@ -164,7 +158,7 @@ impl InjectionReconciler<'_> {
                         result = PerformResult::Changed;
                     }
                     if self.has_effect(plan, seed, decided_at, is_last).await {
-                        observations.effect_observed_at = Some(soak_net::clock::now().trunc_subsecs(3));
+                        observations.effect_observed_at = Some(soak_limits::clock::now().trunc_subsecs(3));
                         result = PerformResult::Changed;
                     }
                 }
@@ -185,7 +179,7 @@ impl InjectionReconciler<'_> {
                 InjectionEffect::Inject(index) => entries.push((index, Task::Inject)),
                 InjectionEffect::CheckFault(index) => {
                     entries.push((index, Task::Check));
-                    let is_due = self.status().deadline.is_some_and(|at| at <= soak_net::clock::now());
+                    let is_due = self.status().deadline.is_some_and(|at| at <= soak_limits::clock::now());
                     if (is_due || observations.is_aborted(&self.injection))
                         && !std::mem::replace(&mut observations.has_checked_fault, true)
                     {
@@ -280,7 +274,7 @@ impl InjectionReconciler<'_> {
             self.status().revert_started_at.filter(|_| self.status().termination_reason != reason::TARGET_MODIFIED);
         // Regular checks must finish by the deadline. The last check starts at the deadline, so it has a separate timeout.
         let has_checked_fault = observations.has_checked_fault;
-        let deadline = if has_checked_fault { Some(soak_net::clock::now() + LAST_CHECK_TIMEOUT) } else { deadline };
+        let deadline = if has_checked_fault { Some(soak_limits::clock::now() + LAST_CHECK_TIMEOUT) } else { deadline };
         let reverts = entries.iter().any(|(_, task)| *task == Task::Revert);
         let (started_at, mut cluster) = (Instant::now(), self.connect_cluster(&identity, reverts));
         let entries: Vec<_> = entries

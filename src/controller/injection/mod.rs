@@ -4,6 +4,7 @@
 mod cache;
 mod cluster;
 mod effects;
+pub(crate) mod kill_switch;
 mod preconditions;
 
 use std::{
@@ -24,34 +25,28 @@ use tracing::{Instrument, info, info_span};
 
 use super::{
     CachedRun, ControllerContext,
-    backoff::Backoff,
-    cached_content,
-    cached_object::Cached,
-    kill_switch::KillSwitch,
-    queue::Action,
-    reconcile::{self, Caches, ReconcileError, Reconciler, Turn},
-    wakeups::Wakeups,
-    watch, write,
+    driver::{
+        self, Caches, ReconcileError, Reconciler, Turn, backoff::Backoff, queue::Action, wakeups::Wakeups, watch, write,
+    },
+    watched::{cached_object::Cached, content},
 };
 use cache::InjectionCache;
 use effects::PerformResult;
+use kill_switch::KillSwitch;
 use soak_actions::faults::{self, InjectionIdentity};
 use soak_api::{
-    ConditionStatus, FailureInjection, FailureInjectionStatus, condition,
-    failureinjection::InjectionPhase,
+    ConditionStatus, FailureInjection, FailureInjectionStatus,
     limits::MAX_TREE,
     names::{condition_type, reason},
+    status::{condition, injection::InjectionPhase},
 };
 use soak_engine::injection::{self, InjectionDecision};
-use soak_net::{
+use soak_expr::{MAX_TOTAL_SOURCE_BYTES, PARSED_FACTOR};
+use soak_limits::{
     clock,
     fair::{self, FairSemaphore},
 };
-use soak_plan::{
-    PlanError,
-    expr::{MAX_TOTAL_SOURCE_BYTES, PARSED_FACTOR},
-    injection::{InjectionObservations, InjectionPlan},
-};
+use soak_plan::{PlanError, injection::InjectionPlan, protocol::injection::InjectionObservations};
 
 /// Maximum number of decisions in one reconcile, so that other injections are reconciled as well.
 const MAX_ROUNDS: usize = 16;
@@ -125,7 +120,7 @@ pub(super) async fn run(
 ) {
     let (client, namespace) = (ctx.client.clone(), settings.namespace.as_deref());
     let (store, writer) = reflector::store::<CachedInjection>();
-    let mut reserve_memory = cached_content::reserve_memory(&store);
+    let mut reserve_memory = content::reserve_memory(&store);
     let keep = move |injection: &mut CachedInjection| {
         // A revert must depend on as little as possible, and the number of active injections is limited.
         if !has_fault(injection.without_spec()) {
@@ -136,7 +131,7 @@ pub(super) async fn run(
     let wakes = wakeups
         .stream()
         .map(|it| ObjectRef::<CachedInjection>::new(&it.name).within(it.namespace.as_deref().unwrap_or_default()));
-    let (switch_changes, kill_switch) = super::kill_switch::watch(client.clone(), &settings.own_namespace);
+    let (switch_changes, kill_switch) = kill_switch::watch(client.clone(), &settings.own_namespace);
     let injections = store.clone();
     // A change of the kill switch affects all injections.
     let all_injections = switch_changes.flat_map(move |()| {
@@ -147,7 +142,7 @@ pub(super) async fn run(
     let context = Arc::new(InjectionContext::new(ctx, settings.faults, store.clone(), runs, api, kill_switch));
     let wakes = futures::stream::select(wakes, all_injections);
     tokio::select! {
-        () = reconcile::run(context.clone(), store, watched, wakes, shutdown) => {}
+        () = driver::run(context.clone(), store, watched, wakes, shutdown) => {}
         () = update_gauges(&context) => {}
     }
 }
@@ -191,14 +186,14 @@ impl Reconciler for InjectionContext {
         }
         let permit = self.preparation_permits.acquire(&namespace).await;
         let plan_bytes = PARSED_FACTOR * cached.parsed_size().min(MAX_TOTAL_SOURCE_BYTES);
-        let memory = soak_net::memory::acquire(&namespace, cached.parsed_size().min(MAX_TREE) + plan_bytes).await;
+        let memory = soak_limits::memory::acquire(&namespace, cached.parsed_size().min(MAX_TREE) + plan_bytes).await;
         Ok(Turn { namespace, _permits: vec![permit, memory] })
     }
 
     async fn reconcile(&self, cached: &CachedInjection, cache: &Arc<InjectionCache>) -> Result<Action, ReconcileError> {
         let (parsed, spec_error) = match parse(cached) {
             Ok(parsed) => parsed,
-            Err(error) => return Ok(reconcile::report_invalid(&self.controller, cached, &error)),
+            Err(error) => return Ok(driver::report_invalid(&self.controller, cached, &error)),
         };
         let injection = cache.latest(&parsed);
         let span = info_span!("injection", namespace = injection.namespace(), injection = injection.name_any());
@@ -320,8 +315,8 @@ impl InjectionReconciler<'_> {
         let sent = Instant::now();
         self.cache.failures.start_write(sent);
         let written = write::replace_status(&self.ctx.controller.client, &self.injection).await;
-        self.ctx.controller.metrics.record_status_write(reconcile::write_result(&written));
-        self.injection.metadata = written.map_err(reconcile::api_error)?;
+        self.ctx.controller.metrics.record_status_write(driver::write_result(&written));
+        self.injection.metadata = written.map_err(driver::api_error)?;
         self.cache.record_write(self.injection.clone());
         self.confirmed_at = Some(sent);
         if journaled {
@@ -369,9 +364,9 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::controller::{kill_switch, test_operator};
-    use soak_api::failureinjection::JournalEntry;
-    use soak_plan::injection::{EntryObservation, InjectionEffect};
+    use crate::controller::{injection::kill_switch, run::test_operator};
+    use soak_api::status::injection::JournalEntry;
+    use soak_plan::protocol::injection::{EntryObservation, InjectionEffect};
 
     #[tokio::test]
     async fn reconciles_of_deleted_injections_are_limited_and_do_not_delay_other_namespaces() {

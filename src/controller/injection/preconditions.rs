@@ -9,23 +9,21 @@ use kube::{
     runtime::reflector::ObjectRef,
 };
 
-use super::{
-    super::{
-        cached_object::Cached,
-        observe::live_steps,
-        reconcile::{ReconcileError, api_error},
-    },
-    InjectionReconciler,
+use super::InjectionReconciler;
+use crate::controller::{
+    driver::{ReconcileError, api_error},
+    run::observe::live_steps,
+    watched::cached_object::Cached,
 };
 use soak_api::{
-    FailureInjection, SoakRunStatus,
-    failureinjection::InjectionPhase,
-    status::{MAX_UNREVERTED_INJECTIONS, StepState, TrackedObject},
+    FailureInjection, RunState,
+    checkpoint::{MAX_UNREVERTED_INJECTIONS, StepState, TrackedObject},
+    status::injection::InjectionPhase,
 };
-use soak_net::pages::Pages;
+use soak_net::cluster::pages::Pages;
 use soak_plan::{
     injection::{ActiveInjection, claims, find_conflict},
-    names::attempt_name,
+    run::names::attempt_name,
 };
 
 /// Time for which a confirmed version is not read again. Otherwise, with a slow API server, the time until the
@@ -65,7 +63,7 @@ impl InjectionReconciler<'_> {
 
     /// Returns whether the injection is being deleted, and its run can still record that the fault remains.
     pub(super) fn is_awaited(&self) -> bool {
-        let awaits = |status: &SoakRunStatus, run: &ObjectMeta| {
+        let awaits = |status: &RunState, run: &ObjectMeta| {
             run.deletion_timestamp.is_none()
                 && status.unreverted_injections.len() < MAX_UNREVERTED_INJECTIONS
                 && find_tracked(status, &self.injection.name_any()).is_some()
@@ -74,7 +72,7 @@ impl InjectionReconciler<'_> {
     }
 
     /// Calls `read` with the run that created the injection, if that run exists.
-    fn read_run<T>(&self, read: impl FnOnce(&SoakRunStatus, &ObjectMeta) -> T) -> Option<T> {
+    fn read_run<T>(&self, read: impl FnOnce(&RunState, &ObjectMeta) -> T) -> Option<T> {
         let owner = self.injection.owner_references().first()?;
         let run = self.ctx.runs.get(&ObjectRef::new(&owner.name).within(&self.injection.namespace()?))?;
         if run.meta().uid.as_ref() != Some(&owner.uid) {
@@ -126,7 +124,7 @@ impl InjectionReconciler<'_> {
 /// Returns the state of the live step that has created an injection. If the run tries to delete the injection, the step counts as being
 /// stopped. Returns `None` if the status doesn't reflect the run's current generation, because a user may have just aborted or deleted the
 /// run. Also returns `None` if the step is about to be stopped.
-fn find_step_state(status: &SoakRunStatus, run: &ObjectMeta, injection: &str) -> Option<StepState> {
+fn find_step_state(status: &RunState, run: &ObjectMeta, injection: &str) -> Option<StepState> {
     if find_tracked(status, injection).is_some_and(|object| object.deletion_requested_at.is_some()) {
         return Some(StepState::Stopping);
     }
@@ -137,6 +135,6 @@ fn find_step_state(status: &SoakRunStatus, run: &ObjectMeta, injection: &str) ->
     (Some(status.observed_generation) == run.generation && !phase.must_stop).then_some(step.state)
 }
 
-fn find_tracked<'a>(status: &'a SoakRunStatus, injection: &str) -> Option<&'a TrackedObject> {
+fn find_tracked<'a>(status: &'a RunState, injection: &str) -> Option<&'a TrackedObject> {
     status.tracked_objects.iter().find(|object| object.is_injection() && object.name == injection)
 }

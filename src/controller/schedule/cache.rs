@@ -8,9 +8,9 @@ use std::{
 
 use parking_lot::Mutex;
 
-use super::super::{
+use crate::controller::driver::{
+    ReconcileFailures,
     backoff::{Backoff, FailedTasks},
-    reconcile::ReconcileFailures,
 };
 use soak_engine::schedule::Problem;
 

@@ -8,29 +8,24 @@ use kube::{
 };
 use serde_json::json;
 
-use super::{
-    super::{perform, reconcile::ReconcileError},
-    ScheduleReconciler,
-    cache::Task,
-};
+use super::{ScheduleReconciler, cache::Task};
+use crate::controller::{driver::ReconcileError, run::perform};
 use soak_api::{
     SoakRun, SoakTemplate,
-    fields::check_run,
     names::{GROUP, reason},
-    soakschedule::ConcurrencyPolicy,
+    spec::{fields::check_run, soakschedule::ConcurrencyPolicy},
 };
 use soak_engine::schedule::{Problem, ScheduleEffect, ScheduleObservation};
-use soak_net::{
-    clock,
-    cluster::{
-        access::{self, Permission},
-        client::Account,
-        error::{ApiFailure, Class},
-        kinds::Kind,
-        object::{ObjectClient, PatchKind, WriteMode},
-    },
+use soak_expr::blocking::run_blocking;
+use soak_limits::clock;
+use soak_net::cluster::{
+    access::{self, Permission},
+    client::Account,
+    error::{ApiFailure, Class},
+    kinds::Kind,
+    object::{ObjectClient, PatchKind, WriteMode},
 };
-use soak_plan::{Plan, PlanError, expr::blocking::run_blocking, template};
+use soak_plan::{Plan, PlanError, run::template};
 
 /// Returns the tasks for which failures are cached.
 pub(super) fn tasks(effects: &[ScheduleEffect]) -> Vec<Task> {

@@ -25,19 +25,14 @@ use tracing::{Instrument, info_span};
 
 use super::{
     ControllerContext,
-    backoff::Backoff,
-    cached_content,
-    cached_object::Cached,
-    cached_run::CachedRun,
-    queue::Action,
-    reconcile::{self, Caches, ReconcileError, Reconciler, Turn},
-    watch, write,
+    driver::{self, Caches, ReconcileError, Reconciler, Turn, backoff::Backoff, queue::Action, watch, write},
+    watched::{cached_object::Cached, cached_run::CachedRun, content},
 };
 use crate::telemetry::ScheduleState;
 use cache::{BACKOFF, ScheduleCache, Task};
 use soak_api::{SoakSchedule, SoakScheduleStatus};
 use soak_engine::schedule::{self, RunObservation, ScheduleDecision, ScheduleObservation};
-use soak_net::{clock, fair::FairSemaphore};
+use soak_limits::{clock, fair::FairSemaphore};
 
 pub(super) use owned_runs::OwnedRuns;
 
@@ -70,7 +65,7 @@ pub(super) async fn run(
     let (store, writer) = reflector::store::<CachedSchedule>();
     let (known, metrics) = (store.clone(), ctx.metrics.clone());
     let watched = watch::watch(ctx.client.clone(), namespace.as_deref());
-    let watched = watched.modify(cached_content::reserve_memory(&store)).reflect(writer);
+    let watched = watched.modify(content::reserve_memory(&store)).reflect(writer);
     let watched = watched.inspect_ok(move |event| match event {
         Event::Delete(deleted) => {
             let ObjectMeta { namespace, name, .. } = deleted.meta();
@@ -84,7 +79,7 @@ pub(super) async fn run(
     let wakeups = owned_runs.wakeups().stream();
     let permits = FairSemaphore::new(MAX_CONCURRENT_RECONCILES);
     let context = ScheduleContext { controller: ctx, owned_runs, caches: Caches::default(), permits };
-    reconcile::run(Arc::new(context), store, watched, wakeups, shutdown).await;
+    driver::run(Arc::new(context), store, watched, wakeups, shutdown).await;
 }
 
 impl Reconciler for ScheduleContext {
@@ -111,7 +106,7 @@ impl Reconciler for ScheduleContext {
     async fn reconcile(&self, cached: &CachedSchedule, cache: &Arc<ScheduleCache>) -> Result<Action, ReconcileError> {
         let schedule = match cached.parse() {
             Ok(schedule) => schedule,
-            Err(error) => return Ok(reconcile::report_invalid(&self.controller, cached, &error)),
+            Err(error) => return Ok(driver::report_invalid(&self.controller, cached, &error)),
         };
         let span = info_span!("schedule", namespace = schedule.namespace(), schedule = schedule.name_any());
         let reconciler = ScheduleReconciler {
@@ -227,7 +222,7 @@ impl ScheduleReconciler<'_> {
     async fn fetch_run(&self, name: &str) -> Result<Option<CachedRun>, ReconcileError> {
         let namespace = self.schedule.namespace().unwrap_or_default();
         let runs: Api<CachedRun> = Api::namespaced(self.ctx.controller.client.clone(), &namespace);
-        runs.get_opt(name).await.map_err(reconcile::api_error)
+        runs.get_opt(name).await.map_err(driver::api_error)
     }
 
     /// Returns the observation of a run with its resource version, or `None` if the schedule does not own the run.
@@ -253,12 +248,12 @@ impl ScheduleReconciler<'_> {
     async fn write_status(&mut self) -> Result<(), ReconcileError> {
         let sent_at = Instant::now();
         let written = write::replace_status(&self.ctx.controller.client, &self.schedule).await;
-        self.ctx.controller.metrics.record_status_write(reconcile::write_result(&written));
+        self.ctx.controller.metrics.record_status_write(driver::write_result(&written));
         match written {
             Ok(metadata) => self.schedule.metadata = metadata,
             // The schedule was deleted, so it must not create further runs.
             Err(kube::Error::Api(status)) if status.code == 404 => return Err(ReconcileError::Conflict),
-            Err(error) => return Err(reconcile::api_error(error)),
+            Err(error) => return Err(driver::api_error(error)),
         }
         self.written_at = Some(sent_at);
         Ok(())
@@ -274,7 +269,7 @@ mod tests {
     use tokio::{sync::Semaphore, time::timeout};
 
     use super::*;
-    use crate::controller::test_operator::{self, Parts, event, watch};
+    use crate::controller::run::test_operator::{self, Parts, event, watch};
 
     /// Status writes that the simulated API server has received.
     struct Writes {

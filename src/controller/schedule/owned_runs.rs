@@ -11,7 +11,10 @@ use kube::{
 };
 use parking_lot::Mutex;
 
-use crate::controller::{cached_object::Cached, cached_run::CachedRun, wakeups::Wakeups};
+use crate::controller::{
+    driver::wakeups::Wakeups,
+    watched::{cached_object::Cached, cached_run::CachedRun},
+};
 use soak_api::SoakSchedule;
 use soak_engine::schedule::RunObservation;
 

@@ -11,7 +11,7 @@ use crate::{
     clusters::fixture::{RemoteAccount, TcpProxy, apply_secret, clusters, connect_through_proxy, message, secrets},
     support::{Namespace, Operator, phase, wait_for},
 };
-use soak_api::{FailureInjection, failureinjection::InjectionPhase, status::RunPhase};
+use soak_api::{FailureInjection, checkpoint::RunPhase, status::injection::InjectionPhase};
 
 /// Creates a ConfigMap and allows injections. The run's service account has no permissions for ConfigMaps.
 async fn create_target(namespace: &Namespace) {

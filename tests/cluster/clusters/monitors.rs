@@ -8,7 +8,7 @@ use crate::{
 };
 use soak_api::{
     SoakRun,
-    status::{Alert, AlertState, RunPhase},
+    checkpoint::{Alert, AlertState, RunPhase},
 };
 
 /// Returns a monitor of the field `depth` of a ConfigMap.

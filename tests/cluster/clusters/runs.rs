@@ -20,7 +20,7 @@ use crate::{
         is_running, operator_image, phase, script, wait_for,
     },
 };
-use soak_api::{names::reason, status::RunPhase};
+use soak_api::{checkpoint::RunPhase, names::reason};
 
 #[tokio::test]
 async fn steps_act_with_credentials_of_kubeconfig_and_leak_no_token() {

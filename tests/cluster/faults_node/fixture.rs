@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::support::{self, Namespace, Operator, operator_image, wait_for};
 use soak_api::{
     FailureInjection,
-    failureinjection::{EntryState, InjectionPhase},
+    status::injection::{EntryState, InjectionPhase},
 };
 
 /// Namespace that allows injections, namespace for helpers, and an operator that can create helpers.

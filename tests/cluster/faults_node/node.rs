@@ -12,9 +12,9 @@ use crate::{
     faults_node::fixture::{Fixture, SERVE_SCRIPT, address},
     support::{Operator, kubeconfig, wait_for},
 };
-use soak_api::{
+use soak_api::status::{
     condition,
-    failureinjection::{EntryState, InjectionPhase},
+    injection::{EntryState, InjectionPhase},
 };
 
 const COUNT_SCRIPT: &str = "n=0; while true; do n=$((n+1)); echo $n; sleep 0.1; done";

@@ -8,7 +8,7 @@ use crate::{
     faults_node::fixture::{Fixture, SERVE_SCRIPT, address},
     support::wait_for,
 };
-use soak_api::failureinjection::{EntryState, InjectionPhase};
+use soak_api::status::injection::{EntryState, InjectionPhase};
 
 /// Creates a pod with Toxiproxy and a web server behind it. Returns the URL of the API and the URL of the proxy.
 async fn create_toxiproxy(fixture: &Fixture) -> (String, String) {

@@ -10,7 +10,7 @@ use crate::support::{
     process::{Server, free_port},
     wait_for,
 };
-use soak_api::status::RunPhase;
+use soak_api::checkpoint::RunPhase;
 
 fn kubectl(namespace: &Namespace, arguments: &[&str]) -> String {
     let mut command = Command::new(env::var_os("SOAK_TEST_KUBECTL").unwrap());

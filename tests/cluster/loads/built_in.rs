@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{Web, message, until_aborted, with_step};
 use crate::support::{browser, plugin, wait_for};
-use soak_api::{SoakRun, names::reason, status::RunPhase};
+use soak_api::{SoakRun, checkpoint::RunPhase, names::reason};
 
 fn cycles(run: &SoakRun) -> u32 {
     run.status.as_ref().map_or(0, |status| status.cycles.completed)

@@ -7,7 +7,7 @@ use kube::api::{ListParams, LogParams};
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, Operator, operator_image, wait_for};
-use soak_api::{SoakRun, records::LoadRecord, status::RunPhase};
+use soak_api::{SoakRun, checkpoint::RunPhase, records::LoadRecord};
 
 /// Configuration of nginx. The only argument is more of its `server`.
 fn config(server: &str) -> String {

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{Web, message, until_aborted, with_step};
-use soak_api::status::{Outcome, RunPhase};
+use soak_api::checkpoint::{Outcome, RunPhase};
 
 const K6: &str = r"
 import http from 'k6/http';

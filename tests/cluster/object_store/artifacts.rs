@@ -18,7 +18,7 @@ use crate::{
         is_condition, operator_image, script, wait_for,
     },
 };
-use soak_api::{ConditionStatus, SoakRun, names::condition_type::RECORDS_STORED, status::RunPhase};
+use soak_api::{ConditionStatus, SoakRun, checkpoint::RunPhase, names::condition_type::RECORDS_STORED};
 
 /// Returns the path and the content of each file in the bucket, and decompresses gzip files.
 fn read_files(bucket: &Bucket) -> Vec<(String, String)> {
@@ -185,7 +185,7 @@ async fn artifacts_are_stored_after_crash_and_without_secrets() {
     namespace.create_run("files", spec).await;
     let result = "artifacts/c000001/work/good-1/result.json";
     wait_for_file(&bucket, result, "ok").await;
-    let is_second_step = |step: &soak_api::status::StepStatus| step.name == "bad" && step.running_at.is_some();
+    let is_second_step = |step: &soak_api::checkpoint::StepStatus| step.name == "bad" && step.running_at.is_some();
     namespace
         .wait_until("files", "started its second step", |run| {
             status(run)

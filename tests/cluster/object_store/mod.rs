@@ -12,8 +12,8 @@ use crate::support::{
 };
 use soak_api::{
     ConditionStatus, SoakRun,
+    checkpoint::{RunPhase, RunState},
     names::condition_type::RECORDS_STORED,
-    status::{RunPhase, SoakRunStatus},
 };
 
 fn spec(bucket: &Bucket, cycles: u32) -> Value {
@@ -25,7 +25,7 @@ fn spec(bucket: &Bucket, cycles: u32) -> Value {
     })
 }
 
-fn status(run: &SoakRun) -> SoakRunStatus {
+fn status(run: &SoakRun) -> RunState {
     run.status.clone().unwrap_or_default()
 }
 

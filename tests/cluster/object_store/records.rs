@@ -11,7 +11,7 @@ use crate::{
         is_condition,
     },
 };
-use soak_api::{ConditionStatus, names::condition_type::RECORDS_STORED, status::RunPhase};
+use soak_api::{ConditionStatus, checkpoint::RunPhase, names::condition_type::RECORDS_STORED};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn plugin_reads_records_from_store() {

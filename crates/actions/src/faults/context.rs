@@ -10,14 +10,14 @@ use chrono::{DateTime, Utc};
 use kube::Client;
 use serde_json::{Value, json};
 
-use super::{InjectionError, helper::HelperSettings};
+use super::{InjectionError, revert::helper::HelperSettings};
 use soak_api::{
-    failureinjection::{JournalEntry, MAX_TARGETS, ObjectRef, RevertAction},
     limits,
     names::reason,
+    status::injection::{JournalEntry, MAX_TARGETS, ObjectRef, RevertAction},
 };
+use soak_limits::clock;
 use soak_net::{
-    clock,
     cluster::{
         Cluster, RunRef, WakeupKind,
         client::Account,

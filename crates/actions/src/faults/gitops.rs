@@ -2,7 +2,7 @@
 
 use kube::{ResourceExt, api::DynamicObject};
 
-use soak_api::failureinjection::{JournalEntry, RevertAction};
+use soak_api::status::injection::{JournalEntry, RevertAction};
 use soak_net::cluster::kinds::uid;
 
 /// Annotations and labels of GitOps tools, with the name of the tool and the feature that restores objects.

@@ -3,12 +3,12 @@
 use kube::api::DynamicObject;
 use serde_json::Value;
 
-use super::{InjectionError, rollback::partition};
+use super::{InjectionError, revert::rollback::partition};
 use soak_api::{
-    failureinjection::{FieldChange, JournalEntry, RevertAction},
     names::reason,
+    status::injection::{FieldChange, JournalEntry, RevertAction},
 };
-use soak_plan::injection::fields::is_unchanged;
+use soak_plan::patch::fields::is_unchanged;
 
 /// Fields of pods and volume claims that the API server lets clients change only in one direction.
 const IRREVERSIBLE_FIELDS: [(&str, &str); 9] = [
@@ -222,7 +222,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use soak_api::failureinjection::ObjectRef;
+    use soak_api::status::injection::ObjectRef;
 
     #[test]
     fn journal_contains_no_secret_data_and_no_irreversible_change() {

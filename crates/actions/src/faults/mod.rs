@@ -4,30 +4,12 @@
 //! can be reverted without its spec. Both are idempotent, read the current state first, and change only the object with the recorded UID.
 
 mod context;
-mod delete;
-mod dns;
-mod fields;
 mod gitops;
-mod helper;
-mod helper_pod;
 mod irreversible;
-mod network;
-mod network_policy;
-mod node;
-mod patch;
-mod pod_kill;
-mod probe;
-mod process;
+pub(crate) mod kinds;
 mod recovery;
-mod resource;
-mod restore;
-mod rollback;
-mod scale;
+pub(crate) mod revert;
 mod selection;
-mod shutdown;
-mod stress;
-mod toxic;
-mod toxiproxy;
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -38,24 +20,22 @@ use kube::{Client, Resource, api::DynamicObject, core::Selector};
 use context::TOO_SLOW;
 use soak_api::{
     each_fault,
-    failureinjection::{EntryState, JournalEntry, ObjectRef, RevertAction},
     names::reason,
-    selector,
+    spec::selector,
+    status::injection::{EntryState, JournalEntry, ObjectRef, RevertAction},
 };
-use soak_net::{
-    clock,
-    cluster::{
-        access::{Permission, missing_permissions},
-        error::{ApiFailure, Class},
-        kinds::uid,
-        object::ObjectClient,
-    },
+use soak_limits::clock;
+use soak_net::cluster::{
+    access::{Permission, missing_permissions},
+    error::{ApiFailure, Class},
+    kinds::uid,
+    object::ObjectClient,
 };
-use soak_plan::injection::{EntryObservation, TargetSearch};
+use soak_plan::protocol::injection::{EntryObservation, TargetSearch};
 
 pub use context::{FaultContext, FaultSettings, InjectionIdentity, InjectionLimits, MAX_DECISION_AGE};
-pub use helper::HelperSettings;
 pub use recovery::{RecoveryWatch, check_effect, check_recovery};
+pub use revert::helper::HelperSettings;
 
 /// Maximum duration of a check whether a fault still exists.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -144,7 +124,7 @@ pub(crate) trait FaultKind {
 macro_rules! list_permissions {
     (() $($(#[$doc:meta])* $field:ident $name:literal $variant:ident($type:ident);)+) => {
         /// Names of all fault kinds, with the permissions that the injection's service account needs for them.
-        pub const PERMISSIONS: &[(&str, &str)] = &[$(($name, <soak_api::fault::$type as FaultKind>::PERMISSIONS)),+];
+        pub const PERMISSIONS: &[(&str, &str)] = &[$(($name, <soak_api::spec::fault::$type as FaultKind>::PERMISSIONS)),+];
     };
 }
 
@@ -196,11 +176,13 @@ pub async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
             Some(plan) => each_fault!(&plan.fault, fault => fault.inject_once(ctx, entry).await),
             None => not_started("the spec is invalid"),
         },
-        RevertAction::Fields { subresource, fields, .. } => fields::inject(ctx, entry, subresource, fields).await,
-        RevertAction::Restore { .. } => restore::inject(ctx, entry).await,
-        RevertAction::Created(object) => resource::inject(ctx, object).await,
-        RevertAction::Toxic(toxic_ref) => toxic::inject(ctx, toxic_ref).await,
-        RevertAction::Helper(task) => helper::inject(ctx, entry, task).await,
+        RevertAction::Fields { subresource, fields, .. } => {
+            revert::fields::inject(ctx, entry, subresource, fields).await
+        }
+        RevertAction::Restore { .. } => revert::restore::inject(ctx, entry).await,
+        RevertAction::Created(object) => kinds::resource::inject(ctx, object).await,
+        RevertAction::Toxic(toxic_ref) => revert::toxic::inject(ctx, toxic_ref).await,
+        RevertAction::Helper(task) => revert::helper::inject(ctx, entry, task).await,
     }
 }
 
@@ -215,11 +197,11 @@ pub async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<Entry
     }
     let (object, result) = match &entry.revert {
         RevertAction::Nothing => return None,
-        RevertAction::Toxic(toxic_ref) => return toxic::check(ctx, toxic_ref).await,
-        RevertAction::Helper(task) => return helper::check(ctx, entry, task).await,
-        RevertAction::Fields { fields, .. } => (&entry.target, fields::check(ctx, entry, fields).await),
-        RevertAction::Restore { .. } => (&entry.target, restore::check(ctx, entry).await),
-        RevertAction::Created(created) => (&created.object, resource::check(ctx, entry, created).await),
+        RevertAction::Toxic(toxic_ref) => return revert::toxic::check(ctx, toxic_ref).await,
+        RevertAction::Helper(task) => return revert::helper::check(ctx, entry, task).await,
+        RevertAction::Fields { fields, .. } => (&entry.target, revert::fields::check(ctx, entry, fields).await),
+        RevertAction::Restore { .. } => (&entry.target, revert::restore::check(ctx, entry).await),
+        RevertAction::Created(created) => (&created.object, kinds::resource::check(ctx, entry, created).await),
     };
     match result {
         Err(failure) if matches!(failure.class, Class::Transient | Class::Forbidden | Class::ImpersonationDenied) => {
@@ -238,14 +220,14 @@ pub fn check_timeout(deadline: Option<DateTime<Utc>>) -> Duration {
 /// Reverts the fault of a journal entry and confirms the result. Succeeds also if the fault was never injected.
 pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
     match &entry.revert {
-        RevertAction::Nothing => delete::check_deleted(ctx, entry).await,
+        RevertAction::Nothing => kinds::delete::check_deleted(ctx, entry).await,
         RevertAction::Fields { subresource, fields, managers } => {
-            fields::revert(ctx, entry, subresource, fields, managers).await
+            revert::fields::revert(ctx, entry, subresource, fields, managers).await
         }
-        RevertAction::Restore { manifest } => restore::revert(ctx, entry, manifest).await,
-        RevertAction::Created(object) => resource::revert(ctx, object).await,
-        RevertAction::Toxic(toxic_ref) => toxic::revert(ctx, entry, toxic_ref).await,
-        RevertAction::Helper(task) => helper::revert(ctx, entry, task).await,
+        RevertAction::Restore { manifest } => revert::restore::revert(ctx, entry, manifest).await,
+        RevertAction::Created(object) => kinds::resource::revert(ctx, object).await,
+        RevertAction::Toxic(toxic_ref) => revert::toxic::revert(ctx, entry, toxic_ref).await,
+        RevertAction::Helper(task) => revert::helper::revert(ctx, entry, task).await,
     }
 }
 
@@ -508,7 +490,7 @@ mod tests {
     fn journal_whose_fields_have_too_many_parents_is_rejected() {
         let check = |depth: usize| {
             let field = |number| {
-                soak_api::failureinjection::FieldChange::new(format!("/{number}{}", "/a".repeat(depth)), None, None)
+                soak_api::status::injection::FieldChange::new(format!("/{number}{}", "/a".repeat(depth)), None, None)
             };
             let revert = RevertAction::Fields {
                 subresource: String::new(),
@@ -566,7 +548,7 @@ mod tests {
     async fn patch_ends_if_other_client_restores_field() {
         let target = json!({"apiVersion": "v1", "kind": "Pod", "name": "a"});
         let spec = json!({"target": target, "patch": {"patch": {"metadata": {"labels": {"app": "bad"}}}}});
-        let fields = vec![soak_api::failureinjection::FieldChange::new(
+        let fields = vec![soak_api::status::injection::FieldChange::new(
             "/metadata/labels/app".to_owned(),
             Some(json!("web")),
             Some(json!("bad")),

@@ -5,26 +5,22 @@ use kube::{
     api::{DynamicObject, ListParams, TypeMeta},
 };
 
-use super::{FaultContext, InjectionError, probe};
+use super::{FaultContext, InjectionError, recovery::probe};
 use soak_api::{
-    failureinjection::ObjectRef,
-    fault::Fault,
     limits,
     names::{label, reason},
+    spec::fault::Fault,
+    status::injection::ObjectRef,
 };
-use soak_net::{
-    cluster::{
-        error::{ApiFailure, Class},
-        kinds::group_version_kind,
-        object::is_path_segment,
-    },
-    memory::{self, OutOfMemory},
+use soak_expr::Scope;
+use soak_limits::memory::{self, OutOfMemory};
+use soak_net::cluster::{
+    error::{ApiFailure, Class},
+    kinds::group_version_kind,
+    object::is_path_segment,
     pages::Pages,
 };
-use soak_plan::{
-    expr::Scope,
-    injection::{TargetCount, TargetPlan},
-};
+use soak_plan::injection::{TargetCount, TargetPlan};
 
 /// Maximum number of objects that one injection considers.
 const MAX_CANDIDATES: usize = 5_000;

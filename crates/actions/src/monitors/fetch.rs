@@ -13,27 +13,26 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use super::{MonitorCluster, MonitorContext, pods, promql, usage};
-use crate::steps::manifest::restore_strings;
-use soak_api::{
+use crate::steps::objects::manifest::restore_strings;
+use soak_api::spec::{
     monitor::{HttpMonitor, PodHealthMonitor, PodUsageMonitor, PromqlMonitor},
     selector::{self, Selector},
     step::Header,
 };
+use soak_expr::{Scope, render_json};
+use soak_limits::{clock, memory};
 use soak_net::{
-    clock,
     cluster::{
         error::ApiFailure,
         kinds::{group_version_kind, uid},
         object::is_path_segment,
         watches::Listing,
     },
-    memory,
     request::{Request, RequestFailure, ServiceRequest, send},
 };
 use soak_plan::{
-    expr::{Scope, render_json},
     monitor::{MAX_SUBJECTS, MonitorPlan, Source, Subject},
-    observations::CATCH_UP_TIME,
+    protocol::observations::CATCH_UP_TIME,
 };
 
 /// Time after which a missing kind is requested again.

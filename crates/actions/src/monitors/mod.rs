@@ -27,18 +27,18 @@ use tokio::{
 };
 
 use fetch::Fetcher;
-use soak_api::status::MonitorStatus;
-use soak_net::{
+use soak_api::checkpoint::MonitorStatus;
+use soak_expr::Scope;
+use soak_limits::{
     clock,
-    cluster::{Cluster, client::Account},
     fair::{self, FairSemaphore, NAMESPACE},
     memory::{self, CacheMemory},
+};
+use soak_net::{
+    cluster::{Cluster, client::Account},
     request::Networks,
 };
-use soak_plan::{
-    expr::Scope,
-    monitor::{MonitorError, MonitorObservation, MonitorPlan, Subject, SubjectEvaluation},
-};
+use soak_plan::monitor::{MonitorError, MonitorObservation, MonitorPlan, Subject, SubjectEvaluation};
 
 pub(crate) use fetch::empty_response;
 pub use permissions::validate;

@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 
 use super::{fetch::render, usage};
 use soak_api::{
-    monitor::{HttpMonitor, PodHealthMonitor, PodUsageMonitor, ResourceMonitor},
     names::reason,
-    step::proxy_verb,
+    spec::{
+        monitor::{HttpMonitor, PodHealthMonitor, PodUsageMonitor, ResourceMonitor},
+        step::proxy_verb,
+    },
 };
+use soak_expr::Scope;
 use soak_net::cluster::{
     Cluster,
     access::{Permission, describe_missing_permissions},
@@ -18,7 +21,6 @@ use soak_net::cluster::{
 };
 use soak_plan::{
     Plan, Validation,
-    expr::Scope,
     monitor::{MonitorPlan, Source},
 };
 

@@ -4,7 +4,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
-use soak_plan::{monitor::Subject, observations::CATCH_UP_TIME};
+use soak_plan::{monitor::Subject, protocol::observations::CATCH_UP_TIME};
 
 /// Time for which a restart is reported, so that a monitor with an interval of 30 s does not miss it.
 const RECENT_PERIOD: TimeDelta = TimeDelta::seconds(60);

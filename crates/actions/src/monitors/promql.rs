@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-use soak_plan::{expr::body_error, monitor::Subject};
+use soak_expr::body_error;
+use soak_plan::monitor::Subject;
 
 /// Returns the URL of an instant query.
 ///

@@ -16,18 +16,17 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::pods;
-use soak_api::selector::Selector;
-use soak_net::{
-    cluster::{
-        access::Permission,
-        error::{ApiFailure, Class},
-        kinds::{Kind, KindCache, group_version_kind, uid},
-        object::is_path_segment,
-        pod_summary::convert_time,
-    },
-    fair::{self, NAMESPACE},
+use soak_api::spec::selector::Selector;
+use soak_expr::parse_quantity;
+use soak_limits::fair::{self, NAMESPACE};
+use soak_net::cluster::{
+    access::Permission,
+    error::{ApiFailure, Class},
+    kinds::{Kind, KindCache, group_version_kind, uid},
+    object::is_path_segment,
+    pod_summary::convert_time,
 };
-use soak_plan::{expr::parse_quantity, monitor::Subject};
+use soak_plan::monitor::Subject;
 
 /// Maximum number of kubelets that one monitor asks at the same time.
 const CONCURRENCY: usize = 4;

@@ -6,15 +6,19 @@ use serde_json::{Value, json};
 use super::{
     StepKind,
     context::{StartedStep, StepContext, retry_or_fail, run_labels},
-    dry_run::{self, DryRunError},
-    manifest::{as_object, coerce_all_to_strings, coerce_manifest},
-    object::{ObjectClient, ObjectError, PatchKind, WriteMode},
+    objects::{
+        manifest::{as_object, coerce_all_to_strings, coerce_manifest},
+        object::{ObjectClient, ObjectError, PatchKind, WriteMode},
+    },
     outputs,
-    permissions::{self, ObjectAccess},
+    preflight::{
+        dry_run::{self, DryRunError},
+        permissions::{self, ObjectAccess},
+    },
 };
 use soak_api::{
     names::{label, reason},
-    step::{ApplyStep, DeleteAfter, ResourceRef},
+    spec::step::{ApplyStep, DeleteAfter, ResourceRef},
 };
 use soak_net::cluster::{
     access::Permission,
@@ -22,7 +26,7 @@ use soak_net::cluster::{
 };
 use soak_plan::{
     StepKey,
-    observations::{StepObservation, StepResult},
+    protocol::observations::{StepObservation, StepResult},
 };
 
 /// Returns a client for the object in a manifest, and the manifest with its expressions evaluated.

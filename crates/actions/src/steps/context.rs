@@ -10,9 +10,11 @@ use kube::Client;
 use serde_json::{Value, json};
 
 use soak_api::{
-    cluster::SecretKeyRef,
     names::{GROUP, VERSION, label, reason},
+    spec::cluster::SecretKeyRef,
 };
+use soak_expr::{Scope, render_json};
+use soak_limits::memory;
 use soak_net::{
     cluster::{
         Cluster, RunRef, WakeupKind,
@@ -20,14 +22,11 @@ use soak_net::{
         error::{ApiFailure, Class},
         watches::Lease,
     },
-    memory,
     request::Networks,
 };
 use soak_plan::{
-    expr::{Scope, render_json},
-    names::attempt_name,
-    observations::{StepKey, StepObservation, StepResult},
-    plan::StepPlan,
+    protocol::observations::{StepKey, StepObservation, StepResult},
+    run::{StepPlan, names::attempt_name},
 };
 
 /// Delay before a step starts again because the API server did not respond.

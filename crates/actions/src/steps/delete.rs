@@ -7,25 +7,23 @@ use serde_json::Value;
 use super::{
     StepKind,
     context::{RETRY_DELAY, StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
-    object::{ObjectError, WatchedObject, render_reference, watched_object},
-    permissions::ObjectAccess,
+    objects::object::{ObjectError, WatchedObject, render_reference, watched_object},
+    preflight::permissions::ObjectAccess,
 };
 use soak_api::{
     names::reason,
-    step::{DeleteStep, ResourceRef},
+    spec::step::{DeleteStep, ResourceRef},
 };
-use soak_net::{
-    clock,
-    cluster::{
-        access::Permission,
-        error::{ApiFailure, Class},
-        kinds::{discover_any_version, group_version_kind, may_be_custom, uid},
-        object::describe_deletion,
-        pod_summary::convert_time,
-        watches::Lease,
-    },
+use soak_limits::clock;
+use soak_net::cluster::{
+    access::Permission,
+    error::{ApiFailure, Class},
+    kinds::{discover_any_version, group_version_kind, may_be_custom, uid},
+    object::describe_deletion,
+    pod_summary::convert_time,
+    watches::Lease,
 };
-use soak_plan::observations::{StepObservation, StepResult};
+use soak_plan::protocol::observations::{StepObservation, StepResult};
 
 /// Time after the start of an attempt in which the first request is sent. A later request is a repetition after a restart.
 const FIRST_REQUEST_WINDOW: TimeDelta = TimeDelta::seconds(10);

@@ -7,23 +7,23 @@ use serde_json::{Value, json};
 use super::{
     StepKind,
     context::{StartedStep, StepContext, unknown_or_fail},
-    manifest::{coerce_all_to_strings, coerce_to_string},
+    objects::manifest::{coerce_all_to_strings, coerce_to_string},
     outputs,
-    permissions::ObjectAccess,
+    preflight::permissions::ObjectAccess,
 };
 use soak_api::{
     names::reason,
-    step::{Header, HttpService, HttpStep, ResourceRef, StepSpec, proxy_verb},
+    spec::step::{Header, HttpService, HttpStep, ResourceRef, StepSpec, proxy_verb},
 };
+use soak_expr::{Condition, Scope};
+use soak_limits::clock;
 use soak_net::{
-    clock,
     cluster::access::Permission,
     request::{Request, RequestFailure, ServiceRequest, send},
 };
 use soak_plan::{
-    expr::{Condition, Scope},
-    observations::{StepObservation, StepResult},
-    plan::StepPlan,
+    protocol::observations::{StepObservation, StepResult},
+    run::StepPlan,
 };
 
 const DEFAULT_EXPECTATION: &str = "response.status < 400";

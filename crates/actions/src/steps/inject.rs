@@ -7,24 +7,26 @@ use serde_json::{Value, json};
 use super::{
     StepKind,
     context::{StartedStep, StepContext, StepHandle},
-    dry_run::{self, DryRunError},
-    object::{ObjectError, PatchKind, WriteMode, with_readiness},
+    objects::object::{ObjectError, PatchKind, WriteMode, with_readiness},
     outputs,
-    permissions::{self, ObjectAccess},
+    preflight::{
+        dry_run::{self, DryRunError},
+        permissions::{self, ObjectAccess},
+    },
     resource,
 };
 use soak_api::{
     FailureInjectionSpec, FailureInjectionStatus,
-    failureinjection::InjectionPhase,
+    checkpoint::OutputValue,
     names::reason,
-    status::OutputValue,
-    step::{DeleteAfter, InjectStep, ResourceRef, ResourceStep},
+    spec::step::{DeleteAfter, InjectStep, ResourceRef, ResourceStep},
+    status::injection::InjectionPhase,
 };
 use soak_net::cluster::{access::Permission, error::ApiFailure};
 use soak_plan::{
-    classify::is_outage,
     injection::InjectionPlan,
-    observations::{StepObservation, StepResult},
+    protocol::observations::{StepObservation, StepResult},
+    run::classify::is_outage,
 };
 
 /// Number of seeds. JSON represents smaller integers exactly.
@@ -34,7 +36,7 @@ const MAX_SEED: usize = 1 << 53;
 fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
     let mut manifest = step.manifest();
     let spec = &mut manifest["spec"];
-    super::manifest::as_object(spec);
+    super::objects::manifest::as_object(spec);
     if spec.get("serviceAccountName").is_none() {
         spec["serviceAccountName"] = json!(ctx.run.service_account);
     }

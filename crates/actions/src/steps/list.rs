@@ -6,21 +6,20 @@ use serde_json::json;
 use super::{
     StepKind,
     context::{StartedStep, StepContext},
-    object::{ObjectError, is_path_segment, render_reference},
-    permissions::ObjectAccess,
+    objects::object::{ObjectError, is_path_segment, render_reference},
+    preflight::permissions::ObjectAccess,
 };
 use soak_api::{
+    checkpoint::OutputValue,
     names::reason,
-    selector,
-    status::OutputValue,
-    step::{ListStep, ResourceRef},
+    spec::{
+        selector,
+        step::{ListStep, ResourceRef},
+    },
     text,
 };
-use soak_net::{
-    cluster::{access::Permission, error::classify, kinds::group_version_kind},
-    pages::Pages,
-};
-use soak_plan::observations::StepResult;
+use soak_net::cluster::{access::Permission, error::classify, kinds::group_version_kind, pages::Pages};
+use soak_plan::protocol::observations::StepResult;
 
 /// Maximum number of terminating objects that a `list` step can match.
 const MAX_TERMINATING: usize = 256;
@@ -56,7 +55,7 @@ async fn list(step: &ListStep, ctx: &StepContext<'_>) -> Result<(Vec<String>, us
         return Err(invalid(format!("`{namespace}` is not a valid namespace")));
     }
     let mut selector = ctx.render(&json!(step.selector)).map_err(ObjectError::Invalid)?;
-    super::manifest::restore_strings(&json!(step.selector), &mut selector);
+    super::objects::manifest::restore_strings(&json!(step.selector), &mut selector);
     let selector = serde_json::from_value(selector).map_err(|error| invalid(format!("selector: {error}")))?;
     let selector = selector::parse(&selector).map_err(|problem| invalid(format!("selector: {problem}")))?;
     let client = ctx.client().map_err(ObjectError::Request)?;

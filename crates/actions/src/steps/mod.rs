@@ -12,42 +12,31 @@
 mod apply;
 mod assert;
 mod context;
-mod create;
 mod delete;
-mod dry_run;
 mod http;
 mod inject;
 mod job;
-mod job_pods;
 mod list;
 mod load;
 mod logs;
-pub(crate) mod manifest;
-mod object;
+pub(crate) mod objects;
 mod outputs;
-mod outputs_file;
 mod patch;
-mod permissions;
 mod pod;
-mod pod_artifacts;
-mod pod_manifest;
-mod pod_state;
+pub(crate) mod preflight;
 mod resource;
 mod scale;
 mod sleep;
 #[cfg(test)]
 mod test_context;
-mod tracked_objects;
-mod validate;
 mod wait;
 
 use chrono::{DateTime, Utc};
 
-use dry_run::DryRunError;
-use permissions::ObjectAccess;
-use soak_api::{each_kind, step::ResourceRef};
+use preflight::{dry_run::DryRunError, permissions::ObjectAccess};
+use soak_api::{each_kind, spec::step::ResourceRef};
 use soak_net::cluster::{access::Permission, error::ApiFailure};
-use soak_plan::observations::StepObservation;
+use soak_plan::protocol::observations::StepObservation;
 
 pub use context::{RunIdentity, StartedStep, StepContext, StepHandle, StepSettings};
 pub use load::{Assignment, Supervisor, WorkerHandle, worker_manifest};
@@ -55,9 +44,9 @@ pub use logs::{
     ContainerLog, LogTail, MAX_BYTES as MAX_LOG_BYTES, MAX_LINES as MAX_LOG_LINES, check_log, read_artifacts, read_log,
     read_tail, stream_artifacts, stream_log,
 };
+pub use objects::tracked_objects::{DeleteResult, delete_tracked_object};
 pub use pod::{delete_pod, next_check_at, observe_pods, step_key, stop_pod};
-pub use tracked_objects::{DeleteResult, delete_tracked_object};
-pub use validate::validate;
+pub use preflight::validate::validate;
 
 /// Operations of a kind of step. The defaults suit kinds that only send one request.
 trait StepKind {
@@ -108,7 +97,7 @@ trait StepKind {
 macro_rules! list_permissions {
     (() $($(#[$doc:meta])* $field:ident $name:literal $variant:ident($type:ident);)+) => {
         /// Names of all step kinds, with the permissions that the run's service account needs for them.
-        pub const PERMISSIONS: &[(&str, &str)] = &[$(($name, <soak_api::step::$type as StepKind>::PERMISSIONS)),+];
+        pub const PERMISSIONS: &[(&str, &str)] = &[$(($name, <soak_api::spec::step::$type as StepKind>::PERMISSIONS)),+];
     };
 }
 

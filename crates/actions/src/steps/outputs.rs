@@ -5,8 +5,9 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::context::StepContext;
-use soak_api::{names::reason, status::OutputValue};
-use soak_plan::{expr::Scope, observations::StepResult};
+use soak_api::{checkpoint::OutputValue, names::reason};
+use soak_expr::Scope;
+use soak_plan::protocol::observations::StepResult;
 
 /// Maximum number of outputs per step.
 pub const MAX_OUTPUTS: usize = 16;

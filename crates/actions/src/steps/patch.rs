@@ -5,18 +5,22 @@ use serde_json::Value;
 use super::{
     StepKind,
     context::{StartedStep, StepContext, retry_or_fail, unknown_or_fail},
-    dry_run::{self, DryRunError},
-    manifest::coerce_manifest,
-    object::{ObjectClient, ObjectError, WriteMode, is_path_segment, render_reference},
+    objects::{
+        manifest::coerce_manifest,
+        object::{ObjectClient, ObjectError, WriteMode, is_path_segment, render_reference},
+    },
     outputs,
-    permissions::ObjectAccess,
+    preflight::{
+        dry_run::{self, DryRunError},
+        permissions::ObjectAccess,
+    },
 };
 use soak_api::{
     names::reason,
-    step::{PatchStep, PatchType, ResourceRef, StartBehavior},
+    spec::step::{PatchStep, PatchType, ResourceRef, StartBehavior},
 };
 use soak_net::cluster::{access::Permission, error::Class};
-use soak_plan::observations::StepResult;
+use soak_plan::protocol::observations::StepResult;
 
 /// Returns a client for the object, and the patch with its expressions evaluated.
 pub(super) async fn prepare(ctx: &StepContext<'_>, step: &PatchStep) -> Result<(ObjectClient, Value), ObjectError> {
@@ -96,7 +100,7 @@ mod tests {
         begin,
         test_context::{config_map_discovery, with_step},
     };
-    use soak_plan::observations::StepObservation;
+    use soak_plan::protocol::observations::StepObservation;
 
     #[tokio::test(start_paused = true)]
     async fn lost_response_leaves_result_unknown_only_for_json_patch() {

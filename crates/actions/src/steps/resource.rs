@@ -8,25 +8,28 @@ use serde_json::{Value, json};
 
 use super::{
     StepKind,
-    apply::is_tracked,
-    apply::{add_metadata, prepare},
+    apply::{add_metadata, is_tracked, prepare},
     context::{StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
-    create::{self, ObjectOwner, object_owner},
-    dry_run::{self, DryRunError},
-    object::{ObjectClient, ObjectError, WatchedObject, evaluate_conditions, not_ready, watched_object},
-    permissions::{self, ObjectAccess},
+    objects::{
+        create::{self, ObjectOwner, object_owner},
+        object::{ObjectClient, ObjectError, WatchedObject, evaluate_conditions, not_ready, watched_object},
+    },
+    preflight::{
+        dry_run::{self, DryRunError},
+        permissions::{self, ObjectAccess},
+    },
 };
 use soak_api::{
+    checkpoint::SectionKind,
     names::{label, reason},
-    status::SectionKind,
-    step::{Action, DeleteAfter, ResourceRef, ResourceStep},
+    spec::step::{Action, DeleteAfter, ResourceRef, ResourceStep},
 };
 use soak_net::cluster::{
     access::Permission,
     error::{ApiFailure, Class},
     kinds::uid,
 };
-use soak_plan::observations::{StepObservation, StepResult};
+use soak_plan::protocol::observations::{StepObservation, StepResult};
 
 /// Number and interval of the checks for the deletion of an earlier attempt's object. The total time is short, because the engine
 /// treats a long wait as an outage. If the object still exists, the engine starts another attempt.

@@ -6,19 +6,17 @@ use serde_json::{Value, json};
 use super::{
     StepKind,
     context::{StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
-    object::{ObjectError, PatchKind, WatchedObject, WriteMode, render_reference, watched_object},
+    objects::object::{ObjectError, PatchKind, WatchedObject, WriteMode, render_reference, watched_object},
     outputs,
-    permissions::ObjectAccess,
+    preflight::permissions::ObjectAccess,
 };
 use soak_api::{
     names::reason,
-    step::{ResourceRef, ScaleStep},
+    spec::step::{ResourceRef, ScaleStep},
 };
-use soak_net::{
-    clock,
-    cluster::{access::Permission, error::Class},
-};
-use soak_plan::observations::{StepObservation, StepResult};
+use soak_limits::clock;
+use soak_net::cluster::{access::Permission, error::Class};
+use soak_plan::protocol::observations::{StepObservation, StepResult};
 
 /// Evaluates the number of replicas, which can be a number or a string.
 fn render_replicas(ctx: &StepContext<'_>, step: &ScaleStep) -> Result<i64, StepResult> {

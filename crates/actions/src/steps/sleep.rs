@@ -4,8 +4,8 @@ use super::{
     StepKind,
     context::{StartedStep, StepContext},
 };
-use soak_api::step::SleepStep;
-use soak_plan::observations::StepObservation;
+use soak_api::spec::step::SleepStep;
+use soak_plan::protocol::observations::StepObservation;
 
 impl StepKind for SleepStep {
     const PERMISSIONS: &'static str = "None";

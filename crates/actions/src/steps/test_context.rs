@@ -7,9 +7,11 @@ use kube::{Client, client::Body};
 use serde_json::{Value, json};
 
 use super::{RunIdentity, StepContext, StepSettings};
-use soak_api::{SoakRunSpec, status::SectionKind};
-use soak_net::{clock, cluster::Cluster};
-use soak_plan::{StepKey, expr::Scope, plan::Plan};
+use soak_api::{SoakRunSpec, checkpoint::SectionKind};
+use soak_expr::Scope;
+use soak_limits::clock;
+use soak_net::cluster::Cluster;
+use soak_plan::{StepKey, run::Plan};
 
 /// Calls `act` with the context of a step. `serve` returns the response for a method and a path, or `None` if there is no response.
 pub(super) async fn with_step<T>(

@@ -5,18 +5,16 @@ use chrono::{DateTime, Utc};
 use super::{
     StepKind,
     context::{StartedStep, StepContext, StepHandle, failed_request, running},
-    object::{ObjectError, WatchedObject, evaluate_conditions, render_reference, watched_object},
-    permissions::ObjectAccess,
+    objects::object::{ObjectError, WatchedObject, evaluate_conditions, render_reference, watched_object},
+    preflight::permissions::ObjectAccess,
 };
 use soak_api::{
     names::reason,
-    step::{ResourceRef, WaitStep},
+    spec::step::{ResourceRef, WaitStep},
 };
-use soak_net::{
-    clock,
-    cluster::{access::Permission, error::Class},
-};
-use soak_plan::observations::{CATCH_UP_TIME, StepObservation, StepResult};
+use soak_limits::clock;
+use soak_net::cluster::{access::Permission, error::Class};
+use soak_plan::protocol::observations::{CATCH_UP_TIME, StepObservation, StepResult};
 
 /// Result of a failed request. The controller repeats the request.
 const TRY_AGAIN: StartedStep = StartedStep::without_handle(StepObservation::Unknown);

@@ -15,7 +15,7 @@ use super::{
     text::{digest, json},
 };
 use crate::{
-    status::Outcome,
+    checkpoint::Outcome,
     text::{cut, tail},
 };
 

@@ -6,7 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::record::{CycleRecord, CycleSchema, Environment, LogRecord, PhaseRecord, RunRef, StepRecord};
 use crate::{
-    status::{
+    checkpoint::{
         FailedPods, Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, SectionKind, SectionStatus, StepState,
         StepStatus,
     },

@@ -8,7 +8,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::status::{LoadResults, LoadStatus};
+use crate::checkpoint::{LoadResults, LoadStatus};
 use soak_analysis::load::{Histogram, Point, Tally};
 
 /// Number and latency of requests. Failed requests never lower the latency. It is unset if no request has succeeded.

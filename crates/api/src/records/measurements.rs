@@ -4,10 +4,9 @@ use std::collections::HashMap;
 
 use super::{CycleRecord, LoadRecord, PhaseRecord, StepRecord};
 use crate::{
-    load::MAX_LOADS,
+    checkpoint::{Outcome, OutputValue},
     names::reason,
-    status::{Outcome, OutputValue},
-    step::InjectStep,
+    spec::{load::MAX_LOADS, step::InjectStep},
     text::cut,
 };
 use soak_analysis::load::MAX_NAMES;

@@ -14,8 +14,8 @@ mod schema;
 mod summary;
 mod text;
 
-#[cfg(test)]
-mod samples;
+#[cfg(any(test, feature = "samples"))]
+pub mod samples;
 #[cfg(test)]
 mod text_tests;
 

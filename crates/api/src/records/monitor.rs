@@ -7,8 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    monitor::{AlertPolicy, Severity},
-    status::{Alert, AlertState, PodUsage},
+    checkpoint::{Alert, AlertState, PodUsage},
+    spec::monitor::{AlertPolicy, Severity},
 };
 
 /// Alert that fired.

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     Duration,
-    status::{Failure, FailureClass, Outcome, OutputValue, PreviousAttempt, SectionKind, StepState},
+    checkpoint::{Failure, FailureClass, Outcome, OutputValue, PreviousAttempt, SectionKind, StepState},
 };
 
 /// Version of [`CycleRecord`]. Fields can be added within a version, but not changed or removed.
@@ -252,7 +252,7 @@ pub struct PhaseRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
     /// Whether a suspension of the run delayed the phase. Reports and checks then ignore the durations of the phase and of its cycle.
-    #[serde(default, skip_serializing_if = "crate::step::is_false")]
+    #[serde(default, skip_serializing_if = "crate::spec::step::is_false")]
     pub was_suspended: bool,
     /// Whether the operator was down or could not reach its API server during the phase. Statistics then ignore its duration.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

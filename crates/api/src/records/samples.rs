@@ -1,25 +1,25 @@
 //! Sections and records for tests.
 
+#![allow(missing_docs, clippy::unwrap_used)]
+
 use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
 
-use soak_api::{
-    records::{
-        CycleRecord, Environment, LogTail, MetricSummary, RunRef, SectionSummary, SuccessRate, SummaryRecord, Verdict,
-        digest,
-    },
-    status::{
-        CycleSummary, Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, RunPhase, SectionKind,
-        SectionStatus, StepState, StepStatus,
-    },
+use super::{
+    CycleRecord, Environment, LogTail, MetricSummary, RunRef, SectionSummary, SuccessRate, SummaryRecord, Verdict,
+    digest,
+};
+use crate::checkpoint::{
+    CycleSummary, Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, RunPhase, SectionKind, SectionStatus,
+    StepState, StepStatus,
 };
 
-pub(super) fn at(seconds: i64) -> DateTime<Utc> {
+pub fn at(seconds: i64) -> DateTime<Utc> {
     DateTime::from_timestamp(1_800_000_000 + seconds, 0).unwrap()
 }
 
-pub(super) fn run() -> RunRef {
+pub fn run() -> RunRef {
     RunRef {
         name: "switchover".into(),
         namespace: "soak".into(),
@@ -28,7 +28,7 @@ pub(super) fn run() -> RunRef {
     }
 }
 
-pub(super) fn environment() -> Environment {
+pub fn environment() -> Environment {
     Environment {
         kubernetes_version: "v1.37.2".into(),
         operator_version: "0.1.0".into(),
@@ -51,7 +51,7 @@ fn failure() -> Failure {
     }
 }
 
-pub(super) fn section() -> SectionStatus {
+pub fn section() -> SectionStatus {
     let load = StepStatus {
         name: "load".into(),
         state: StepState::Succeeded,
@@ -121,7 +121,7 @@ pub(super) fn section() -> SectionStatus {
     }
 }
 
-pub(super) fn record() -> CycleRecord {
+pub fn record() -> CycleRecord {
     let logs = BTreeMap::from([(
         "switchover-load-c12-a".to_owned(),
         LogTail { text: "warming up\n812.5 requests/s\n".into(), truncated: false, bytes: 29, file: None },
@@ -129,7 +129,7 @@ pub(super) fn record() -> CycleRecord {
     CycleRecord::from_status(&run(), &section(), &logs, &environment())
 }
 
-pub(super) fn summary() -> SummaryRecord {
+pub fn summary() -> SummaryRecord {
     SummaryRecord {
         run: run(),
         verdict: Verdict {

@@ -10,7 +10,7 @@ use super::{
     provenance::{Provenance, Snapshot},
     record::{Environment, RunRef},
 };
-use crate::status::{CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase};
+use crate::checkpoint::{CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase};
 
 /// Version of [`SummaryRecord`]. Fields can be added within a version, but not changed or removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

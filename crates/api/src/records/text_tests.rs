@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use crate::{
+    checkpoint::{Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, SectionStatus, StepState, StepStatus},
     records::{
         ArtifactRecord, ArtifactsRecord, CycleRecord, Environment, MAX_RECORD_BYTES, RecordText, SkippedFileRecord,
         SummaryRecord, digest,
@@ -12,7 +13,6 @@ use crate::{
         samples::{at, environment, record, run, section, summary},
         schemas,
     },
-    status::{Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, SectionStatus, StepState, StepStatus},
 };
 
 fn validator(index: usize) -> jsonschema::Validator {

@@ -3,15 +3,17 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{InjectionMachine, ObjectEventType, REVERT_FAILURE_TIME, is_immediate};
-use crate::outages::RECONNECT_TIME;
-use crate::set_condition;
+use crate::{set_condition, time::outages::RECONNECT_TIME};
 use soak_api::{
-    ConditionStatus, FailureInjectionStatus, condition,
-    failureinjection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
+    ConditionStatus, FailureInjectionStatus,
     names::{condition_type, event, reason},
+    status::{
+        condition,
+        injection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
+    },
     text,
 };
-use soak_plan::{
+use soak_plan::protocol::{
     injection::{EntryObservation, InjectionEffect, RecoveryState},
     observations::CATCH_UP_TIME,
 };

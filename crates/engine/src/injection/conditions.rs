@@ -5,9 +5,12 @@ use chrono::{DateTime, SecondsFormat, Utc};
 use super::{InjectionMachine, completion::latest_message};
 use crate::set_condition;
 use soak_api::{
-    ConditionStatus, condition,
-    failureinjection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
+    ConditionStatus,
     names::{condition_type, label, reason},
+    status::{
+        condition,
+        injection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
+    },
 };
 
 /// Updates the conditions and the observed generation. Sets the reason and the message of phases that have a default.

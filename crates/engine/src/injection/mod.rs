@@ -12,21 +12,24 @@ mod tests;
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::Value;
 
-use super::{Decision, clock_skew};
+use super::Decision;
+use crate::time::clock_skew;
 use soak_api::{
     FailureInjection, FailureInjectionStatus,
-    failureinjection::{EntryState, InjectionPhase, JournalEntry, NoTargetPolicy, RevertAction},
-    fault::Fault,
+    checkpoint::StepState,
     names::{FINALIZER, event, reason},
-    status::StepState,
+    spec::{failureinjection::NoTargetPolicy, fault::Fault},
+    status::injection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
     text,
 };
 use soak_plan::{
     ObjectEvent, ObjectEventType, PlanError,
-    injection::{
-        EntryObservation, InjectionEffect, InjectionObservations, InjectionPlan, SystemState, TargetSearch, fields,
+    injection::{InjectionPlan, SystemState},
+    patch::fields,
+    protocol::{
+        injection::{EntryObservation, InjectionEffect, InjectionObservations, TargetSearch},
+        observations::CATCH_UP_TIME,
     },
-    observations::CATCH_UP_TIME,
 };
 
 /// Time that the injection of a fault can take. After it, the fault is reverted.
@@ -745,7 +748,7 @@ fn explain_unchanged_target(fault: &Fault) -> &'static str {
 }
 
 /// Describes the targets in one line.
-fn summarize_targets(targets: &[soak_api::failureinjection::ObjectRef]) -> String {
+fn summarize_targets(targets: &[soak_api::status::injection::ObjectRef]) -> String {
     match targets {
         [] => String::new(),
         [one] => text::cut(&one.title(), text::MESSAGE),

@@ -3,9 +3,9 @@
 use super::ticks::RECENT;
 use soak_analysis::load::{Point, Tally};
 use soak_api::{
+    checkpoint::{FaultWindow, LoadStatus, MAX_FAULT_WINDOWS, OutputValue, RunState, StepStatus},
     records::FaultImpact,
-    status::{FaultWindow, LoadStatus, MAX_FAULT_WINDOWS, OutputValue, SoakRunStatus, StepStatus},
-    step::Action,
+    spec::step::Action,
 };
 use soak_plan::Plan;
 
@@ -18,7 +18,7 @@ pub(super) struct Fault {
     until: Option<i64>,
 }
 
-pub(super) fn find_faults(plan: &Plan, status: &SoakRunStatus) -> Vec<Fault> {
+pub(super) fn find_faults(plan: &Plan, status: &RunState) -> Vec<Fault> {
     let Some(section) = &status.current_section else { return Vec::new() };
     let steps = section.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
     let faults = steps.filter_map(|(phase, step)| {

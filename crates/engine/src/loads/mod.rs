@@ -14,16 +14,17 @@ use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
 
-use super::{Context, checks, run};
+use super::{Context, run};
+use crate::verdict::checks;
 use soak_analysis::load::{MAX_NAMES, OTHER, Tally};
 use soak_api::{
+    checkpoint::{Activation, LoadResults, LoadStatus, RunState, Slot, StepState},
     names::reason,
-    status::{Activation, LoadResults, LoadStatus, Slot, SoakRunStatus, StepState},
 };
+use soak_expr::Condition;
 use soak_plan::{
     Plan, StepKey, StepObservation, StepResult,
-    expr::Condition,
-    plan::{LoadPlan, StepPlan},
+    run::{LoadPlan, StepPlan},
 };
 
 pub(super) use results::{describe_activity, notes, variable};
@@ -75,7 +76,7 @@ struct Decision<'a, 'c> {
 }
 
 /// Advances all loads, and completes the results of a finished section.
-pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Context<'_>) {
+pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     context.loads = View::default();
     // The spec was changed. The pods of such a load are deleted as former workers.
     status.loads.retain(|load| plan.loads.iter().any(|it| it.name == load.name));
@@ -96,7 +97,7 @@ pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Con
 fn advance_load(
     plan: &Plan,
     (load_plan, step): (&LoadPlan, &StepPlan),
-    status: &mut SoakRunStatus,
+    status: &mut RunState,
     context: &mut Context<'_>,
 ) {
     let (key, demand) = find_demand(plan, load_plan, status);
@@ -167,7 +168,7 @@ fn advance_load(
 }
 
 /// Returns what the run wants from a load, and the key of its step while that is live.
-fn find_demand(plan: &Plan, load: &LoadPlan, status: &SoakRunStatus) -> (Option<StepKey>, Demand) {
+fn find_demand(plan: &Plan, load: &LoadPlan, status: &RunState) -> (Option<StepKey>, Demand) {
     let send = if status.suspended_at.is_some() { Demand::Pause } else { Demand::Send };
     if plan.run_loads.iter().any(|step| step.path == load.name) {
         let is_over = status.termination.is_some() || status.load(&load.name).is_some_and(|load| load.is_over);
@@ -202,7 +203,7 @@ fn new_status(plan: &Plan, load: &LoadPlan) -> LoadStatus {
     }
 }
 
-fn free_names(plan: &Plan, status: &SoakRunStatus) -> usize {
+fn free_names(plan: &Plan, status: &RunState) -> usize {
     let used = plan.loads.iter().map(|load| match status.load(&load.name) {
         Some(load) => load.totals.requests.keys().filter(|name| *name != OTHER).count(),
         None => plan.request_names(load).len(),
@@ -211,7 +212,7 @@ fn free_names(plan: &Plan, status: &SoakRunStatus) -> usize {
 }
 
 /// Returns the time until which the record of the section, or the conditions of a step, need the results.
-fn awaited_time(status: &SoakRunStatus) -> Option<DateTime<Utc>> {
+fn awaited_time(status: &RunState) -> Option<DateTime<Utc>> {
     let section = status.current_section.as_ref()?;
     section.finished_at.or_else(|| section.phases.last()?.steps.iter().filter_map(|step| step.due_at).max())
 }
@@ -235,23 +236,23 @@ fn update_view(load: &LoadStatus, activation: &Activation, key: Option<&StepKey>
 }
 
 /// Returns whether all loads in `spec.loads` are ready for a cycle.
-pub(super) fn are_ready(plan: &Plan, status: &SoakRunStatus) -> bool {
+pub(super) fn are_ready(plan: &Plan, status: &RunState) -> bool {
     plan.run_loads
         .iter()
         .all(|step| status.load(&step.path).and_then(|it| it.activation.as_ref()).is_some_and(|it| it.is_ready))
 }
 
 /// Ends the loads after the last cycle. Returns whether they have stopped, so that their results are final.
-pub(super) fn finish(status: &mut SoakRunStatus) -> bool {
+pub(super) fn finish(status: &mut RunState) -> bool {
     status.loads.iter_mut().for_each(|load| load.is_over = true);
     have_stopped(status)
 }
 
 /// Returns whether the verdict waits for the last ticks.
-pub(super) fn are_finishing(status: &SoakRunStatus) -> bool {
+pub(super) fn are_finishing(status: &RunState) -> bool {
     status.loads.iter().any(|load| load.is_over && load.activation.is_some())
 }
 
-pub(super) fn have_stopped(status: &SoakRunStatus) -> bool {
+pub(super) fn have_stopped(status: &RunState) -> bool {
     status.loads.iter().all(|load| load.activation.is_none())
 }

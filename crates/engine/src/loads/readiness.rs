@@ -6,7 +6,7 @@ use chrono::{DateTime, TimeDelta};
 
 use super::{Decision, ticks::RECENT};
 use soak_analysis::load::Tick;
-use soak_api::{format, names::reason, status::Failure, text};
+use soak_api::{checkpoint::Failure, format, names::reason, text};
 use soak_plan::WorkerState;
 
 /// Time after which a load fails if only failed requests have ended, in milliseconds.
@@ -84,7 +84,7 @@ impl Decision<'_, '_> {
 
     fn check_start(&mut self) {
         let slots = self.activation.slots.iter().filter(|slot| !slot.is_done);
-        let has_reported = |slot: &&soak_api::status::Slot| {
+        let has_reported = |slot: &&soak_api::checkpoint::Slot| {
             slot.worker.as_ref().is_some_and(|worker| worker.last_tick > 0 && worker.stop_requested_at.is_none())
         };
         let missing = slots.clone().filter(|slot| !has_reported(slot)).count();

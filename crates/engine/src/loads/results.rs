@@ -6,14 +6,14 @@ use serde_json::{Map, Value, json};
 
 use super::impact;
 use soak_api::{
+    checkpoint::{LoadResults, LoadStatus, OutputValue, RunState, SectionStatus},
     format,
     records::{Figures, LoadRecord},
-    status::{LoadResults, LoadStatus, OutputValue, SectionStatus, SoakRunStatus},
 };
-use soak_plan::{Plan, plan::LoadPlan};
+use soak_plan::{Plan, run::LoadPlan};
 
 /// Moves the results since the previous section into the finished one, and adds the effect of each fault to the outputs of its step.
-pub(super) fn close_section(status: &mut SoakRunStatus) {
+pub(super) fn close_section(status: &mut RunState) {
     let Some(section) = &mut status.current_section else { return };
     let mut records = Vec::new();
     for load in &mut status.loads {
@@ -47,7 +47,7 @@ const FAILED_REQUESTS: &str = "failedRequests";
 const FAILING_SECONDS: &str = "failingSeconds";
 
 /// Returns the variable `loads` with the figures of a section so far.
-pub(crate) fn variable(plan: &Plan, status: &SoakRunStatus, section: &SectionStatus) -> Value {
+pub(crate) fn variable(plan: &Plan, status: &RunState, section: &SectionStatus) -> Value {
     let describe = |LoadPlan { name, .. }: &LoadPlan| {
         let record = match &section.loads {
             Some(records) => records.iter().find(|record| record.name == *name).cloned(),
@@ -85,7 +85,7 @@ pub(super) fn outputs(load: &LoadStatus) -> BTreeMap<String, OutputValue> {
 }
 
 /// Describes a load of `spec.loads` that is starting or stopping, or that misses a worker.
-pub(crate) fn describe_activity(status: &SoakRunStatus) -> Option<String> {
+pub(crate) fn describe_activity(status: &RunState) -> Option<String> {
     status.loads.iter().find_map(|load| match load.activation.as_ref()? {
         _ if load.is_over => Some(format!("Stopping load {}", load.name)),
         activation => (!activation.message.is_empty()).then(|| format!("Load {}: {}", load.name, activation.message)),
@@ -100,7 +100,7 @@ pub(crate) struct Note {
 }
 
 /// Returns a note for each load that has started.
-pub(crate) fn notes(plan: &Plan, status: &SoakRunStatus) -> Vec<Note> {
+pub(crate) fn notes(plan: &Plan, status: &RunState) -> Vec<Note> {
     plan.loads.iter().filter_map(|plan| Some(note(plan, status.load(&plan.name)?))).collect()
 }
 

@@ -6,7 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{Decision, impact};
 use soak_analysis::load::{End, OTHER, Point, Tally, Tick, cause};
-use soak_api::status::Worker;
+use soak_api::checkpoint::Worker;
 use soak_plan::{Observations, WorkerState};
 
 /// Interval in which ticks are counted. Each time costs a status write.

@@ -5,11 +5,11 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::{Decision, Demand, ticks::fresh};
 use crate::backoff;
 use soak_api::{
+    checkpoint::{Failure, Worker},
     names::{event, reason},
-    status::{Failure, Worker},
     text,
 };
-use soak_plan::{Effect, ObjectEventType, WorkerState, observations::CATCH_UP_TIME};
+use soak_plan::{Effect, ObjectEventType, WorkerState, protocol::observations::CATCH_UP_TIME};
 
 /// Time without a tick after which a worker is lost. Kubernetes takes minutes to notice a lost node.
 const SILENCE_TIMEOUT: TimeDelta = TimeDelta::seconds(30);

@@ -12,23 +12,27 @@ use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 use serde_json::{Value, json};
 
-use super::{Context, clusters, faults, phase::SectionContext, run};
+use super::{Context, run};
+use crate::{
+    run::{clusters, phase::SectionContext},
+    verdict::faults,
+};
 use soak_analysis::{Bucket, Series};
 use soak_api::{
     ConditionStatus, SoakRun,
-    monitor::AlertPolicy,
-    names::{condition_type, event, reason},
-    status::{
-        Alert, AlertState, Alerts, Failure, MAX_ALERTS, MonitorStatus, RECENT_ALERTS, SectionKind, SectionStatus,
-        SoakRunStatus,
+    checkpoint::{
+        Alert, AlertState, Alerts, Failure, MAX_ALERTS, MonitorStatus, RECENT_ALERTS, RunState, SectionKind,
+        SectionStatus,
     },
+    names::{condition_type, event, reason},
+    spec::monitor::AlertPolicy,
     text,
 };
+use soak_expr::{Condition, Scope};
 use soak_plan::{
     Effect, ObjectEventType, Observations, Plan,
-    expr::{Condition, Scope},
     monitor::{ActiveCondition, MonitorObservation, MonitorPlan, PodSeries, RulePlan},
-    observations::CATCH_UP_TIME,
+    protocol::observations::CATCH_UP_TIME,
 };
 
 /// Maximum time that a cycle or a condition waits for an evaluation of its monitors.
@@ -50,7 +54,7 @@ pub fn scope(plan: &Plan, run: &SoakRun, attempt: u32) -> Scope {
 }
 
 /// Returns the variable `monitors` of `when` and `assert`, with a summary of the samples since the start of the run.
-pub(super) fn variable(plan: &Plan, status: &SoakRunStatus, observations: &Observations) -> Value {
+pub(super) fn variable(plan: &Plan, status: &RunState, observations: &Observations) -> Value {
     let summarize = |monitor: &MonitorPlan| {
         let fired = status.monitors().iter().find(|it| it.name == monitor.name).map_or(0, |it| it.fired);
         let (series, _) = samples(monitor, status, &observations.monitors);
@@ -69,7 +73,7 @@ pub(super) fn variable(plan: &Plan, status: &SoakRunStatus, observations: &Obser
 /// Returns the samples of a monitor since the start of the run, and those of each pod.
 pub fn samples(
     monitor: &MonitorPlan,
-    status: &SoakRunStatus,
+    status: &RunState,
     observations: &BTreeMap<String, MonitorObservation>,
 ) -> (Series, PodSeries) {
     let stored = status.monitors().iter().find(|it| it.name == monitor.name).cloned().unwrap_or_default();
@@ -93,7 +97,7 @@ fn samples_until(
 }
 
 /// Returns the time of each monitor's latest evaluation that the status reflects.
-pub fn observed_until(status: &SoakRunStatus) -> BTreeMap<String, DateTime<Utc>> {
+pub fn observed_until(status: &RunState) -> BTreeMap<String, DateTime<Utc>> {
     let until = |monitor: &MonitorStatus| {
         let alerts = status.alerts.iter().flat_map(|it| &it.items).filter(|alert| alert.monitor == monitor.name);
         let failure = alerts.clone().find(|it| it.alert == reason::MONITOR_FAILED && it.resolved_at.is_none());
@@ -117,7 +121,7 @@ fn is_on_current_cluster(monitor: &MonitorPlan, roles: &BTreeMap<String, String>
 }
 
 /// Resolves the alerts about clusters that their monitors no longer observe after a swap of roles. They must not fail later cycles.
-pub(super) fn resolve_obsolete_alerts(plan: &Plan, status: &mut SoakRunStatus, context: &mut Context<'_>) {
+pub(super) fn resolve_obsolete_alerts(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     let (roles, Some(alerts)) = (&status.roles, &mut status.alerts) else { return };
     // Earlier outages of a monitor's new cluster must not count as failures of the monitor.
     for monitor in plan.monitors.iter().filter(|it| it.cluster.as_ref().is_some_and(|name| roles.contains_key(name))) {
@@ -137,7 +141,7 @@ pub(super) fn resolve_obsolete_alerts(plan: &Plan, status: &mut SoakRunStatus, c
 }
 
 /// Updates the alerts of an active run from the observations of its monitors.
-pub(super) fn advance(plan: &Plan, status: &mut SoakRunStatus, context: &mut Context<'_>) {
+pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     if plan.monitors.is_empty() || status.started_at.is_none() {
         return;
     }
@@ -449,7 +453,7 @@ pub(super) struct MonitorGap {
 }
 
 /// Returns the gap of the monitor that has failed for the longest time.
-pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<MonitorGap> {
+pub(super) fn longest_gap(plan: &Plan, status: &RunState) -> Option<MonitorGap> {
     let (alerts, last) = (status.alerts.as_ref()?, status.recent_cycles.last()?);
     let end = last.started_at + TimeDelta::milliseconds(last.duration_milliseconds);
     let gap = |monitor: &MonitorPlan| {
@@ -475,7 +479,7 @@ pub(super) fn longest_gap(plan: &Plan, status: &SoakRunStatus) -> Option<Monitor
 
 /// Returns the names of the monitors that can fail a cycle, but had no sample in the whole run. A misspelled query looks like this, but so
 /// does one that only returns errors.
-pub(super) fn without_samples<'a>(plan: &'a Plan, status: &SoakRunStatus) -> Vec<&'a str> {
+pub(super) fn without_samples<'a>(plan: &'a Plan, status: &RunState) -> Vec<&'a str> {
     let is_empty = |monitor: &&MonitorPlan| {
         let stored = status.monitors().iter().find(|it| it.name == monitor.name);
         can_fail_cycle(monitor) && stored.is_some_and(|it| !it.has_samples && it.series.is_empty() && it.fired == 0)
@@ -548,7 +552,7 @@ pub fn was_firing_during(alert: &Alert, from: DateTime<Utc>, until: DateTime<Utc
 pub(super) fn cycle_failure(
     plan: &Plan,
     section: &SectionStatus,
-    status: &SoakRunStatus,
+    status: &RunState,
     policies: &[AlertPolicy],
     now: DateTime<Utc>,
 ) -> Option<Failure> {
@@ -566,7 +570,7 @@ pub(super) fn cycle_failure(
 }
 
 /// Adds the samples up to `until` to the status, so that they survive a restart of the operator.
-pub(super) fn store_samples(plan: &Plan, until: DateTime<Utc>, status: &mut SoakRunStatus, context: &Context<'_>) {
+pub(super) fn store_samples(plan: &Plan, until: DateTime<Utc>, status: &mut RunState, context: &Context<'_>) {
     let Some(alerts) = &mut status.alerts else { return };
     for monitor in &plan.monitors {
         let Some(observation) = context.observations.monitors.get(&monitor.name) else { continue };
@@ -580,7 +584,7 @@ pub(super) fn store_samples(plan: &Plan, until: DateTime<Utc>, status: &mut Soak
 }
 
 /// Stores the samples of a finished section and removes old resolved alerts.
-pub(super) fn archive_section(plan: &Plan, until: DateTime<Utc>, status: &mut SoakRunStatus, context: &Context<'_>) {
+pub(super) fn archive_section(plan: &Plan, until: DateTime<Utc>, status: &mut RunState, context: &Context<'_>) {
     store_samples(plan, until, status, context);
     let Some(alerts) = &mut status.alerts else { return };
     alerts.monitors.iter_mut().for_each(|monitor| monitor.recorded_until = Some(until));
@@ -594,7 +598,7 @@ pub(super) fn archive_section(plan: &Plan, until: DateTime<Utc>, status: &mut So
 }
 
 /// Stores the first and the latest number of restarts of each pod. Otherwise, a restart of the operator would lose them.
-pub(super) fn store_restarts(monitor: &MonitorPlan, status: &mut SoakRunStatus, context: &Context<'_>) {
+pub(super) fn store_restarts(monitor: &MonitorPlan, status: &mut RunState, context: &Context<'_>) {
     let (Some(alerts), Some(observation)) = (&mut status.alerts, context.observations.monitors.get(&monitor.name))
     else {
         return;
@@ -623,7 +627,7 @@ pub fn bucket_width(monitor: &MonitorPlan) -> u64 {
 }
 
 /// Resolves all alerts of a finished run, because monitors no longer evaluate them.
-pub(super) fn resolve_all(status: &mut SoakRunStatus, context: &mut Context<'_>) {
+pub(super) fn resolve_all(status: &mut RunState, context: &mut Context<'_>) {
     if let Some(alerts) = &mut status.alerts {
         alerts.items.retain(|alert| alert.state != AlertState::Pending);
         alerts
@@ -746,7 +750,7 @@ fn can_fail_cycle(monitor: &MonitorPlan) -> bool {
 
 /// Returns whether a firing alert that would fail the next cycle may already have ended: while the operator was down, or since the
 /// last evaluation. The next evaluation decides that.
-pub(super) fn needs_evaluation(plan: &Plan, status: &mut SoakRunStatus, context: &mut Context<'_>) -> bool {
+pub(super) fn needs_evaluation(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) -> bool {
     let Some(alerts) = &mut status.alerts else { return false };
     let due_at = alerts.cycle_due_at.unwrap_or(context.now);
     let mut is_needed = false;

@@ -13,15 +13,16 @@ use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 
 use super::{Decision, set_condition};
 use soak_api::{
-    ConditionStatus, SoakSchedule, SoakScheduleStatus, condition,
+    ConditionStatus, SoakSchedule, SoakScheduleStatus,
+    checkpoint::RunPhase,
     names::{condition_type, event, reason},
-    soakschedule::{ConcurrencyPolicy, History, MAX_ACTIVE, PendingRun},
-    status::RunPhase,
+    spec::soakschedule::{ConcurrencyPolicy, History, MAX_ACTIVE, PendingRun},
+    status::condition,
     text,
 };
 use soak_plan::{ObjectEvent, ObjectEventType};
 
-pub use soak_plan::cron_schedule::{CronSchedule, CronScheduleError};
+pub use soak_plan::schedule::{CronSchedule, CronScheduleError};
 
 /// Maximum clock skew between operators. `status.lastProcessedTime` is corrected if it is further in the future.
 const MAX_CLOCK_SKEW: TimeDelta = TimeDelta::minutes(10);

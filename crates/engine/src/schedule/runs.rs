@@ -4,9 +4,9 @@ use chrono::{DateTime, SecondsFormat, Utc};
 
 use super::{MAX_CLOCK_SKEW, RunObservation, ScheduleEffect, ScheduleMachine};
 use soak_api::{
+    checkpoint::RunPhase,
     names::event,
-    soakschedule::{ActiveRun, ConcurrencyPolicy, FinishedRun, History, MAX_ACTIVE},
-    status::RunPhase,
+    spec::soakschedule::{ActiveRun, ConcurrencyPolicy, FinishedRun, History, MAX_ACTIVE},
 };
 use soak_plan::ObjectEventType;
 

@@ -1,11 +1,10 @@
 //! Tests of all ways in which a run can end, and of finished runs.
 
 use super::*;
-use soak_api::status::MAX_METRICS;
-use soak_plan::is_newer_than_status;
+use soak_api::checkpoint::MAX_METRICS;
+use soak_expr::Scope;
 use soak_plan::{
-    PodObservation,
-    expr::Scope,
+    PodObservation, is_newer_than_status,
     monitor::{MonitorObservation, Subject, evaluate},
 };
 
@@ -261,7 +260,7 @@ fn ttl_does_not_delete_baseline_of_schedule() {
         let mut world = World::new(json!({"ttlAfterFinished": "1h"}));
         let owner = json!([{"apiVersion": "v1", "kind": owner, "name": "nightly", "uid": "s"}]);
         world.run.metadata.owner_references = serde_json::from_value(owner).unwrap();
-        let baseline = soak_api::status::BaselineData { runs: vec!["earlier".into()], ..Default::default() };
+        let baseline = soak_api::checkpoint::BaselineData { runs: vec!["earlier".into()], ..Default::default() };
         world.validation = Some(soak_plan::Validation::AcceptedWithBaseline(Box::new(baseline)));
         world.run_for(HOUR);
         world.now += HOUR;
@@ -306,7 +305,7 @@ fn object_that_each_phase_applies_is_deleted_after_each_phase() {
 fn outdated_status_does_not_delete_newer_objects() {
     let mut world = World::new(json!({"cycles": 3}));
     // Only a run that is not terminating can have started further cycles.
-    let status = soak_api::SoakRunStatus { termination: None, ..world.run_for(HOUR) };
+    let status = soak_api::RunState { termination: None, ..world.run_for(HOUR) };
     assert_eq!((status.attempt, status.cycles.completed), (1, 3));
     for (attempt, cycle, later) in
         [(1, Some(3), false), (1, Some(4), true), (1, None, false), (2, None, true), (2, Some(1), true)]

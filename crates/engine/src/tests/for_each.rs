@@ -4,7 +4,7 @@ use super::{
     world::{merge, parse},
     *,
 };
-use soak_plan::plan::{StepItem, StepPlan};
+use soak_plan::run::{StepItem, StepPlan};
 
 /// Returns a pod step that runs for each item.
 fn restart(for_each: Value) -> Value {

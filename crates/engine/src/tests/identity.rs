@@ -1,7 +1,7 @@
 //! Tests of seeds, run attempts and generated names.
 
 use super::*;
-use soak_plan::{StepKey, names::attempt_name, seed};
+use soak_plan::{StepKey, run::names::attempt_name, seed};
 
 #[test]
 fn seed_defaults_to_value_derived_from_uid() {

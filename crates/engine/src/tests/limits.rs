@@ -246,7 +246,7 @@ fn missing_permission_fails_run_after_five_minutes_and_unavailable_store_after_a
 
 #[test]
 fn object_that_is_applied_again_counts_once() {
-    let items: Vec<String> = (0..soak_api::status::MAX_TRACKED_OBJECTS).map(|item| format!("m{item}")).collect();
+    let items: Vec<String> = (0..soak_api::checkpoint::MAX_TRACKED_OBJECTS).map(|item| format!("m{item}")).collect();
     let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "${item}"}});
     let mut world = World::new(spec_with_steps(
         json!([{"name": "s", "forEach": {"items": items}, "apply": {"manifest": manifest}}]),

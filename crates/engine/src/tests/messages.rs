@@ -3,7 +3,8 @@
 use super::*;
 use crate::wait_for_template;
 use soak_api::names::FINALIZER;
-use soak_plan::{ObjectEvent, ObjectEventType, explain_missing_output, expr::Expression, plan::base_variables, scope};
+use soak_expr::Expression;
+use soak_plan::{ObjectEvent, ObjectEventType, explain_missing_output, run::base_variables, scope};
 
 #[test]
 fn position_names_cycle_phase_and_step() {

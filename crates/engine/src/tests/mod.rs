@@ -1,29 +1,24 @@
 //! Tests of the state machine of runs with a simulated cluster and clock.
 
 mod checkpoint;
-mod checks;
-mod clock_skew;
 mod clusters;
 mod completion;
+mod control;
 mod control_flow;
 mod explore;
 mod for_each;
-mod hold;
 mod identity;
-mod injection_timing;
 mod limits;
 mod loads;
-mod long_steps;
 mod messages;
-mod mutex;
 mod notifications;
 mod object_store;
 mod plans;
 mod properties;
 mod setup;
 mod steps;
-mod suspension;
-mod verdicts;
+mod time;
+mod verdict;
 pub(crate) mod world;
 
 use chrono::TimeDelta;
@@ -32,9 +27,10 @@ use serde_json::{Value, json};
 
 use crate::{Decision, run_attempt, summarize};
 use soak_api::{
-    ConditionStatus, condition,
+    ConditionStatus,
+    checkpoint::{Outcome, RunPhase, SectionKind, StepState},
     names::{condition_type, reason},
-    status::{Outcome, RunPhase, SectionKind, StepState},
+    status::condition,
 };
 use soak_plan::{
     Effect, MutexObservation, Observations, Plan, RecordObservation, StepObservation, StepResult, Validation,

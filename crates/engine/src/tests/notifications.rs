@@ -1,7 +1,7 @@
 //! Tests of notifications with a simulated receiver.
 
 use super::*;
-use soak_api::{names::FINALIZER, status::NotificationKind};
+use soak_api::{checkpoint::NotificationKind, names::FINALIZER};
 use soak_plan::ClusterObservation;
 
 use NotificationKind::{AlertFiring, CycleFailed, FaultNotReverted, Recovered, RunFinished};
@@ -189,7 +189,7 @@ fn each_firing_alert_is_sent_once() {
             sample: Some(1.0),
             value: json!({"status": if seconds < 4 { 0 } else { 200 }}),
         };
-        let result = soak_plan::monitor::evaluate(&plan, &soak_plan::expr::Scope::new(), vec![subject]);
+        let result = soak_plan::monitor::evaluate(&plan, &soak_expr::Scope::new(), vec![subject]);
         world.now += TimeDelta::seconds(1);
         let now = world.now;
         let observation = world.monitors.entry(plan.name.clone());

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use soak_api::SoakRunStatus;
+use soak_api::RunState;
 use soak_plan::ClusterObservation;
 
 /// Event that can happen during or between reconciles.
@@ -98,7 +98,7 @@ pub(super) fn apply(world: &mut World, event: &Event) {
 }
 
 /// Continues a run without further failures until it has finished.
-pub(super) fn run_undisturbed(world: &mut World) -> SoakRunStatus {
+pub(super) fn run_undisturbed(world: &mut World) -> RunState {
     for event in [Event::Suspend(false), Event::StoreAvailable(true), Event::Reconnect] {
         apply(world, &event);
     }

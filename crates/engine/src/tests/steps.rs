@@ -5,8 +5,8 @@ use super::{
     *,
 };
 use soak_api::{
+    checkpoint::{OutputValue, RunState},
     names::FINALIZER,
-    status::{OutputValue, SoakRunStatus},
 };
 
 #[test]
@@ -514,7 +514,7 @@ fn outdated_status_does_not_delete_pod_of_live_step() {
     ]});
     let behaviors = [FAILS, FAILS, FAILS, SUCCEEDS];
     let mut world = World::new(spec).behavior("flaky", &behaviors).behavior("load", &[Behavior::ReturnsOutput(0)]);
-    let (mut past, mut lived): (Vec<SoakRunStatus>, usize) = (Vec::new(), 0);
+    let (mut past, mut lived): (Vec<RunState>, usize) = (Vec::new(), 0);
     for _ in 0..500 {
         let status = world.status();
         for (key, _) in live_attempts(&status).iter().filter(|(_, state)| *state == StepState::Active) {

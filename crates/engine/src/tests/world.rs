@@ -14,12 +14,15 @@ use serde_json::{Value, json};
 
 use crate::{Decision, decide};
 use soak_api::{
-    Condition, SoakRun, SoakRunSpec, SoakRunStatus, condition,
-    status::{Failure, Notification, Outcome, OutputValue, RecordRef, RunPhase, SectionKind, StepState, StepStatus},
+    Condition, RunState, SoakRun, SoakRunSpec,
+    checkpoint::{
+        Failure, Notification, Outcome, OutputValue, RecordRef, RunPhase, SectionKind, StepState, StepStatus,
+    },
+    status::condition,
 };
 use soak_plan::{
     ClusterObservation, MutexObservation, Observations, Plan, PlanError, PodObservation, RecordObservation, StepKey,
-    StepObservation, StepResult, UploadObservation, Validation, monitor::MonitorObservation, names::attempt_name,
+    StepObservation, StepResult, UploadObservation, Validation, monitor::MonitorObservation, run::names::attempt_name,
 };
 
 pub use workers::{RATE, Worker};
@@ -198,7 +201,7 @@ impl World {
         self.asked_to_validate
     }
 
-    pub fn status(&self) -> SoakRunStatus {
+    pub fn status(&self) -> RunState {
         self.run.status.clone().unwrap_or_default()
     }
 
@@ -366,7 +369,7 @@ impl World {
     }
 
     /// Reconciles and advances the clock until the run has finished, for at most `limit`. Returns the status.
-    pub fn run_for(&mut self, limit: TimeDelta) -> SoakRunStatus {
+    pub fn run_for(&mut self, limit: TimeDelta) -> RunState {
         let end = self.now + limit;
         while self.now < end && !self.deleted {
             self.settle();
@@ -404,7 +407,7 @@ impl World {
     }
 
     /// Reconciles once per second for the given time. Returns the status.
-    pub fn advance_seconds(&mut self, seconds: i64) -> SoakRunStatus {
+    pub fn advance_seconds(&mut self, seconds: i64) -> RunState {
         for _ in 0..seconds {
             self.settle();
             self.now += TimeDelta::seconds(1);
@@ -462,7 +465,7 @@ impl World {
 }
 
 /// Returns the live step attempts of a status.
-pub fn live_attempts(status: &SoakRunStatus) -> Vec<(StepKey, StepState)> {
+pub fn live_attempts(status: &RunState) -> Vec<(StepKey, StepState)> {
     let mut live = Vec::new();
     let Some(section) = &status.current_section else { return live };
     for phase in &section.phases {

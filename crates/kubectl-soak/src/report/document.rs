@@ -5,9 +5,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use soak_api::{
-    criteria::Statistic,
+    checkpoint::{CheckResult, CycleCounts, Outcome, SectionKind},
     records::{AlertRecord, Environment, FaultImpact, LoadRecord, Provenance, RunRef, SuccessRate, Verdict},
-    status::{CheckResult, CycleCounts, Outcome, SectionKind},
+    spec::criteria::Statistic,
 };
 
 /// Version of the report format. Within a version, fields can be added, but not changed or removed.

@@ -11,9 +11,9 @@ use super::{
 };
 use soak_analysis::{Association, Failures, associations};
 use soak_api::{
+    checkpoint::{Outcome, PreviousAttempt, SectionKind, StepState},
     names::reason,
     records::{ArtifactRecord, CycleRecord, StepRecord},
-    status::{Outcome, PreviousAttempt, SectionKind, StepState},
 };
 
 /// Maximum number of cycles that a group lists.

@@ -5,7 +5,7 @@ use super::{
     format::{self, has_changed},
     loads,
 };
-use soak_api::criteria::Statistic;
+use soak_api::spec::criteria::Statistic;
 
 /// Maximum number of findings of each kind.
 const MAX_FINDINGS: usize = 5;

@@ -5,9 +5,9 @@ use super::document::{
     UsageReport,
 };
 use soak_api::{
+    checkpoint::{Outcome, RunPhase},
     format::bytes,
     records::SuccessRate,
-    status::{Outcome, RunPhase},
     unit::{Dimension, Unit},
 };
 

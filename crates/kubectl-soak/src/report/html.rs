@@ -7,17 +7,20 @@ use serde::Serialize;
 
 use super::{
     ReportError,
+    charts::{
+        plots,
+        svg::escape,
+        timeline::{self, Mark},
+    },
     document::{ChangeVerdict, ComparisonReport, Estimate, FailureGroup, MetricReport, Report},
     findings::findings,
-    format, loads, monitors, plots,
+    format, loads, monitors,
     records::RunRecords,
     series::{Series, series},
-    svg::escape,
-    timeline::{self, Mark},
 };
 use soak_api::{
+    checkpoint::{Outcome, RunPhase},
     records::CycleRecord,
-    status::{Outcome, RunPhase},
 };
 
 /// Maximum number of metrics with a plot. The table contains all metrics.

@@ -3,16 +3,15 @@
 use minijinja::{Value, context};
 
 use super::{
+    charts::{load_plots, svg::shorten, timeline::Mark},
     document::{FaultReport, LoadReport, Report},
-    format, load_plots,
+    format,
     records::RunRecords,
-    svg::shorten,
-    timeline::Mark,
 };
 use soak_analysis::load::MAX_NAMES;
 use soak_api::{
-    load::MAX_LOADS,
     records::{FaultImpact, Figures, LoadRecord, RequestsRecord},
+    spec::load::MAX_LOADS,
 };
 
 /// Maximum number of different faults of a load in a report.

@@ -7,7 +7,7 @@ use super::{
     findings::findings,
     format, loads,
 };
-use soak_api::status::{CheckStatus, RunPhase};
+use soak_api::checkpoint::{CheckStatus, RunPhase};
 
 /// Maximum number of rows in a table.
 const MAX_ROWS: usize = 25;

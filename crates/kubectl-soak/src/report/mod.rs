@@ -3,24 +3,19 @@
 //! A report contains only data from stored records, so it can be created at any time. Tenants can write records, so each format escapes
 //! their content.
 
-mod cases;
-mod ctrf;
+pub(crate) mod charts;
 mod document;
 mod failures;
 mod findings;
 pub mod format;
 mod html;
-mod junit;
-mod load_plots;
 mod loads;
 mod markdown;
 mod monitors;
-mod plots;
 mod records;
 mod series;
 mod statistics;
-mod svg;
-mod timeline;
+pub(crate) mod test_results;
 mod trend;
 
 #[cfg(test)]
@@ -30,10 +25,12 @@ mod tests;
 
 use soak_analysis::{load::MAX_THRESHOLDS, success_interval};
 use soak_api::{
-    criteria::{MAX_CHECKS, MAX_COVERAGE},
-    load::MAX_LOADS,
+    checkpoint::{CycleCounts, RunPhase, RunState},
     records::{LoadRecord, SuccessRate, SummaryRecord, Verdict},
-    status::{CycleCounts, RunPhase, SoakRunStatus},
+    spec::{
+        criteria::{MAX_CHECKS, MAX_COVERAGE},
+        load::MAX_LOADS,
+    },
 };
 
 pub use document::{
@@ -122,8 +119,8 @@ pub fn render_files(
         ("report.html", html::render(report, run, baseline)?),
         ("report.md", soak_api::text::printable(&markdown::render(report))),
         ("summary.json", summary),
-        ("junit.xml", junit::render(report, run)?),
-        ("ctrf.json", ctrf::render(report, run)?),
+        ("junit.xml", test_results::junit::render(report, run)?),
+        ("ctrf.json", test_results::ctrf::render(report, run)?),
     ])
 }
 
@@ -133,7 +130,7 @@ pub fn has_succeeded(report: &Report) -> bool {
 }
 
 /// Returns a summary of an active run, based on its status.
-pub fn partial_summary(run: &RunRecords, status: &SoakRunStatus) -> SummaryRecord {
+pub fn partial_summary(run: &RunRecords, status: &RunState) -> SummaryRecord {
     let cycles = status.cycles.clone();
     SummaryRecord {
         run: run.run.clone(),

@@ -5,17 +5,19 @@ use std::collections::BTreeMap;
 use minijinja::{Value, context};
 
 use super::{
+    charts::{
+        plots::{PLOT_SIZE, PLOT_X, draw_grid, value_scale},
+        svg::{Scale, Svg},
+    },
     document::{MonitorReport, Report, UsageReport},
     format,
-    plots::{PLOT_SIZE, PLOT_X, draw_grid, value_scale},
     statistics::describe_drift,
-    svg::{Scale, Svg},
 };
 use soak_analysis::{Bucket, Direction, Drift, Series, Subject};
 use soak_api::{
-    monitor::Severity,
+    checkpoint::PodUsage,
     records::{AlertRecord, BucketRecord, MonitorRecord, SeriesRecord},
-    status::PodUsage,
+    spec::monitor::Severity,
     unit::Unit,
 };
 use soak_plan::monitor::RESTARTS;

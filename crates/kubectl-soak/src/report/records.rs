@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use soak_api::{
+    checkpoint::{CycleCounts, Outcome, SectionKind},
     records::{CycleRecord, RunRef, StepRecord, SummaryRecord},
-    status::{CycleCounts, Outcome, SectionKind},
 };
-use soak_net::results::{RecordPart, StoredRecord};
+use soak_store::{RecordPart, StoredRecord};
 
 /// Stored records of one run attempt.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -7,12 +7,12 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::records::RunRecords;
 use soak_analysis::success_interval;
 use soak_api::{
-    monitor::{AlertPolicy, Severity},
+    checkpoint::{CycleCounts, Failure, Outcome, OutputValue, PodUsage, RunPhase, SectionKind, StepState},
     records::{
         AlertRecord, ArtifactRecord, ArtifactsRecord, CrdVersion, CycleRecord, CycleSchema, Environment, LogRecord,
         MonitorRecord, PhaseRecord, Provenance, RunRef, SeriesRecord, StepRecord, SuccessRate, SummaryRecord, Verdict,
     },
-    status::{CycleCounts, Failure, Outcome, OutputValue, PodUsage, RunPhase, SectionKind, StepState},
+    spec::monitor::{AlertPolicy, Severity},
 };
 
 /// Properties of a generated run.

@@ -11,7 +11,7 @@ use soak_analysis::{
     Change, Comparison, Direction, Drift, Failures, QuantileInterval, Thresholds, quantile_interval, quantile_shares,
     success_interval,
 };
-use soak_api::{records::Environment, status::CycleCounts};
+use soak_api::{checkpoint::CycleCounts, records::Environment};
 
 /// Confidence level of all intervals except that of the success rate, which the run can set.
 pub(super) const CONFIDENCE: f64 = 0.95;

@@ -12,10 +12,10 @@ use super::{
     schema, series,
 };
 use soak_api::{
+    checkpoint::{Outcome, OutputValue, PreviousAttempt, RunPhase, StepState},
     records::{MonitorRecord, RecordText, RunRef},
-    status::{Outcome, OutputValue, PreviousAttempt, RunPhase, StepState},
 };
-use soak_net::results::{RecordPart, StoredRecord};
+use soak_store::{RecordPart, StoredRecord};
 
 fn render_sample(
     shape: SampleOptions,
@@ -151,7 +151,7 @@ fn report_without_cycles_starts_with_cause() {
     let mut records = run("tonight", SampleOptions::default());
     records.cycles.clear();
     let summary = records.summary.as_mut().unwrap();
-    summary.cycles = soak_api::status::CycleCounts::default();
+    summary.cycles = soak_api::checkpoint::CycleCounts::default();
     summary.verdict.message = "unknown option".into();
     let files = render_files(&create_report(&records, None), &records, None).unwrap();
     assert!(file(&files, "report.md").lines().nth(2).unwrap().contains("unknown option"));
@@ -208,7 +208,7 @@ fn cycle_whose_fault_had_no_effect_is_not_measured() {
     let mut cycle = run("tonight", SampleOptions::default()).cycles.remove(0);
     assert!(!super::series(std::slice::from_ref(&cycle)).is_empty());
     cycle.outcome = Outcome::Inconclusive;
-    cycle.failure = Some(soak_api::status::Failure { reason: "NoEffect".into(), ..Default::default() });
+    cycle.failure = Some(soak_api::checkpoint::Failure { reason: "NoEffect".into(), ..Default::default() });
     cycle.phases.iter_mut().flat_map(|phase| &mut phase.steps).for_each(|step| drop(step.outputs.remove("injectedAt")));
     assert_eq!(super::series(&[cycle]), []);
 }
@@ -219,7 +219,7 @@ fn missing_recovery_counts_as_time_to_recover() {
     let step = &mut records.cycles[0].phases[0].steps[0];
     let injected_at = step.finished_at.unwrap() - chrono::TimeDelta::seconds(600);
     (step.name, step.state, step.reason) = ("kill".into(), StepState::Failed, "NotRecovered".into());
-    step.outputs = [("injectedAt".into(), soak_api::status::OutputValue::Text(injected_at.to_rfc3339()))].into();
+    step.outputs = [("injectedAt".into(), soak_api::checkpoint::OutputValue::Text(injected_at.to_rfc3339()))].into();
     let series = super::series(&records.cycles[..1]);
     assert_eq!(series.iter().find(|it| it.name == "steps.kill.outputs.timeToRecoverSeconds").unwrap().values, [600.0]);
 }
@@ -257,7 +257,7 @@ fn junit_has_no_failure_if_abort_prevented_retry_of_phase() {
     let failed = records.cycles.iter_mut().filter(|cycle| cycle.outcome == Outcome::Failed);
     failed.for_each(|cycle| cycle.outcome = Outcome::Inconclusive);
     let report = create_report(&records, None);
-    let suites = super::cases::test_suites(&report, &records);
+    let suites = super::test_results::cases::test_suites(&report, &records);
     let mut cases = suites.iter().filter(|suite| suite.section.is_some()).flat_map(|suite| &suite.cases);
     assert!(cases.clone().all(|case| case.outcome != Some(Outcome::Failed)));
     assert!(cases.any(|case| case.outcome == Some(Outcome::Inconclusive)));

@@ -6,9 +6,9 @@ use serde::Serialize;
 use super::{series::unit, statistics::SIGNIFICANCE};
 use soak_analysis::{Changes, Search, change_points};
 use soak_api::{
-    criteria::MAX_CHECKS,
+    checkpoint::{CheckResult, MAX_METRICS},
     records::SummaryRecord,
-    status::{CheckResult, MAX_METRICS},
+    spec::criteria::MAX_CHECKS,
 };
 
 /// Name of the success rate. No metric of a run can have this name.

@@ -11,7 +11,7 @@ use super::{
     client::Account,
     error::{ApiFailure, Class},
 };
-use crate::memory;
+use soak_limits::memory;
 
 /// Maximum number of concurrent requests.
 const CONCURRENCY: usize = 8;

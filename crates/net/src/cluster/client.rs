@@ -30,15 +30,17 @@ use tower::{BoxError, Service, ServiceBuilder};
 
 use super::{error::DeadlineExceeded, heartbeat, object::MAX_UID};
 use crate::{
-    fair::{self, FairPermit, FairSemaphore, NAMESPACE},
-    log_limit::LogLimit,
-    memory::{CacheMemory, Input, OutOfMemory},
-    pages::PAGE_SIZE,
+    cluster::pages::PAGE_SIZE,
     request::{Networks, TENANT_HEADER, TENANT_HEADER_VALUE},
 };
 use soak_api::{
     limits::{MAX_TREE, TooLarge, enforced, tree_bytes},
     names::GROUP,
+};
+use soak_limits::{
+    fair::{self, FairPermit, FairSemaphore, NAMESPACE},
+    log_limit::LogLimit,
+    memory::{CacheMemory, Input, OutOfMemory},
 };
 
 /// Maximum time to establish a connection.

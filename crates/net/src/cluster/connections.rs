@@ -18,11 +18,9 @@ use super::{
     pods::AbortOnDrop,
     remote,
 };
-use crate::{
-    fair::{self, NAMESPACE},
-    request::Networks,
-};
-use soak_api::status::is_same_cluster;
+use crate::request::Networks;
+use soak_api::checkpoint::is_same_cluster;
+use soak_limits::fair::{self, NAMESPACE};
 
 /// Reference to a kubeconfig.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

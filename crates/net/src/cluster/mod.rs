@@ -11,6 +11,7 @@ pub mod error;
 mod heartbeat;
 pub mod kinds;
 pub mod object;
+pub mod pages;
 pub mod pod_summary;
 pub mod pods;
 mod stalls;
@@ -29,16 +30,14 @@ use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, api::ObjectMeta};
 use tokio::sync::Notify;
 
-use self::{
-    access::Permission,
-    client::{Account, ImpersonatingClients},
-    error::{ApiFailure, Class},
-    kinds::{Kind, KindCache},
-    object::ObjectClient,
-    pods::PodCache,
-    success_cache::SuccessCache,
-    watches::Watches,
-};
+use access::Permission;
+use client::{Account, ImpersonatingClients};
+use error::{ApiFailure, Class};
+use kinds::{Kind, KindCache};
+use object::ObjectClient;
+use pods::PodCache;
+use success_cache::SuccessCache;
+use watches::Watches;
 
 /// Identity of the operator's cluster. Identities of other clusters contain a colon.
 pub const OPERATOR_CLUSTER: &str = "operator";
@@ -243,7 +242,7 @@ mod tests {
     use tower::BoxError;
 
     use super::*;
-    use crate::fair;
+    use soak_limits::fair;
 
     #[tokio::test]
     async fn response_of_gateway_does_not_count_as_missing_object() {

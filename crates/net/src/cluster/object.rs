@@ -15,7 +15,7 @@ use super::{
     kinds::{Kind, KindCache, group_version_kind, uid},
     watches::{ResponseState, Watches},
 };
-use soak_api::{names::RUN_FIELD_MANAGER, step::PatchType};
+use soak_api::{names::RUN_FIELD_MANAGER, spec::step::PatchType};
 
 /// Request timeout of [`WriteMode::ShortTimeout`] in seconds.
 pub const SHORT_TIMEOUT_SECONDS: u32 = 5;

@@ -15,8 +15,8 @@ use serde::{
 
 use super::{RunRef, WakeupKind};
 use soak_api::{
+    checkpoint::SectionKind,
     names::{ARTIFACTS_CONTAINER, GROUP, label},
-    status::SectionKind,
 };
 
 /// Maximum length of a string in bytes. Termination messages are stored in full, because the kubelet limits them.

@@ -18,13 +18,13 @@ use super::{
     stalls::detect_stalls,
     watch_loop::{WatchSelector, watch_objects},
 };
-use crate::{
+use soak_api::names::label;
+use soak_limits::{
     clock,
     fair::{self, NAMESPACE},
     log_limit::LogLimit,
     memory::CacheMemory,
 };
-use soak_api::names::label;
 
 pub use super::pod_summary::{
     ContainerCommand, ContainerState, ContainerSummary, PodCondition, PodSummary, StepAttemptKey,

@@ -29,12 +29,12 @@ use super::{
     pods::AbortOnDrop,
     watch_loop::{WatchSelector, watch_objects},
 };
-use crate::{
+use crate::request::Networks;
+use soak_api::{checkpoint::is_same_cluster, names::reason, text};
+use soak_limits::{
     clock,
     fair::{self, FairPermit, FairSemaphore},
-    request::Networks,
 };
-use soak_api::{names::reason, status::is_same_cluster, text};
 
 /// Interval between checks of a reachable API server.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);

@@ -21,7 +21,7 @@ use super::{
     confirm::{CONFIRMATION, Confirmation},
     error::{ApiFailure, Class, classify, classify_status},
 };
-use crate::pages::PAGE_SIZE;
+use crate::cluster::pages::PAGE_SIZE;
 use soak_api::limits;
 
 /// Maximum duration of a watch request. If a connection is dead, the watch is restarted 5 s later.

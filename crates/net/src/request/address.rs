@@ -17,7 +17,7 @@ use reqwest::{
 };
 use tower::{BoxError, Service};
 
-use crate::fair::{FairSemaphore, NAMESPACE};
+use soak_limits::fair::{FairSemaphore, NAMESPACE};
 
 /// Networks in which services trust every client that can reach them. They are denied unless the administrator allows them.
 const DENIED: [&str; 15] = [

@@ -9,8 +9,8 @@ use hyper::body::{Body, Bytes};
 use serde_json::{Map, Value};
 
 use super::RequestFailure;
-use crate::memory::Input;
 use soak_api::text;
+use soak_limits::memory::Input;
 
 /// Maximum length of a response body in bytes, both before and after it is decoded. The rest is ignored.
 pub(super) const MAX_BODY: usize = 1_048_576;

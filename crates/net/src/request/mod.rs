@@ -14,11 +14,11 @@ use reqwest::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::{
+use soak_api::{limits, names::reason};
+use soak_limits::{
     fair::{self, FairPermit, FairSemaphore, NAMESPACE},
     memory::{CacheMemory, OutOfMemory},
 };
-use soak_api::{limits, names::reason};
 
 pub use address::{HostError, Networks};
 pub use service::ServiceRequest;
@@ -213,7 +213,7 @@ fn check_redirect(attempt: redirect::Attempt<'_>, networks: &Networks) -> redire
 /// decoded, the response has `error` instead of `body` and `json`.
 ///
 /// Only the connection has a timeout, so callers must limit the total time. The current task keeps the memory of the response until it
-/// ends, see [`memory::reserve`](crate::memory::reserve).
+/// ends, see [`memory::reserve`](soak_limits::memory::reserve).
 pub async fn send(request: &Request, networks: &Networks) -> Result<Value, RequestFailure> {
     request.check_host(networks)?;
     let Request { url, method, headers, body, authority, follows_redirects } = request;

@@ -15,7 +15,7 @@ use crate::cluster::{
 };
 use soak_api::{
     names::reason,
-    step::{Header, HttpService, Scheme, is_service_path},
+    spec::step::{Header, HttpService, Scheme, is_service_path},
 };
 
 /// Validated request to a Service.

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::TargetPlan;
 use soak_api::{
     FailureInjection,
-    failureinjection::{JournalEntry, ObjectRef, RevertAction, ToxicRef},
-    status::is_same_cluster,
+    checkpoint::is_same_cluster,
+    status::injection::{JournalEntry, ObjectRef, RevertAction, ToxicRef},
 };
 
 /// Maximum memory of the claims of an injection after [`ActiveInjection::shorten`], in bytes.
@@ -200,7 +200,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::{super::InjectionPlan, *};
-    use soak_api::failureinjection::FaultObject;
+    use soak_api::status::injection::FaultObject;
 
     #[test]
     fn many_claims_are_shortened_to_whole_object() {

@@ -4,17 +4,17 @@ use std::fmt::Write;
 
 use sha2::{Digest, Sha256};
 
-use super::super::{
-    expr::{Condition, MAX_TOTAL_SOURCE_BYTES, Template, VariableNames, blocking::run_blocking},
-    plan::{PlanError, RESPONSE_FIELDS, check_field},
-};
+use crate::run::{PlanError, RESPONSE_FIELDS, check_field};
 use soak_api::{
     Duration, FailureInjectionSpec,
-    failureinjection::{Alternative, FaultEffect, NoTargetPolicy, Probe, Recovery, TargetSelector},
-    fault::{Fault, FaultLifetime},
-    selector::{self, Selector},
-    step::ResourceRef,
+    spec::{
+        failureinjection::{Alternative, FaultEffect, NoTargetPolicy, Probe, Recovery, TargetSelector},
+        fault::{Fault, FaultLifetime},
+        selector::{self, Selector},
+        step::ResourceRef,
+    },
 };
+use soak_expr::{Condition, MAX_TOTAL_SOURCE_BYTES, Template, VariableNames, blocking::run_blocking};
 
 /// Maximum length of the fields with expressions that are parsed without another thread, in bytes.
 const MAX_QUICK_BYTES: usize = 4_096;

@@ -6,13 +6,13 @@ use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::Value;
 
 use super::{MonitorPlan, PodSeries, Source, usage};
-use crate::expr::{Expression, Scope};
 use soak_analysis::{Series, Sketch};
 use soak_api::{
-    monitor::AlertPolicy,
-    status::{MonitorStatus, PodUsage},
+    checkpoint::{MonitorStatus, PodUsage},
+    spec::monitor::AlertPolicy,
     text,
 };
+use soak_expr::{Expression, Scope};
 
 /// Maximum magnitude of a sample.
 const MAX_SAMPLE: f64 = 1e30;

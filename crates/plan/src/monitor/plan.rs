@@ -2,19 +2,19 @@
 
 use serde_json::{Value, json};
 
-use crate::{
-    expr::{Condition, Expression, VariableNames, check_json},
-    plan::{PlanError, RESPONSE_FIELDS, check_field},
-};
+use crate::run::{PlanError, RESPONSE_FIELDS, check_field};
 use soak_api::{
     Duration,
-    monitor::{
-        AlertPolicy, AlertRule, HttpMonitor, MAX_USAGE_MONITORS, Monitor, PodHealthMonitor, PodUsageMonitor,
-        PromqlMonitor, ResourceMonitor, Severity,
-    },
     names::reason,
-    step::check_target,
+    spec::{
+        monitor::{
+            AlertPolicy, AlertRule, HttpMonitor, MAX_USAGE_MONITORS, Monitor, PodHealthMonitor, PodUsageMonitor,
+            PromqlMonitor, ResourceMonitor, Severity,
+        },
+        step::check_target,
+    },
 };
+use soak_expr::{Condition, Expression, VariableNames, check_json};
 
 /// Fields of the variables that are the same in all monitors.
 const FIELDS: [(&str, &[&str]); 4] = [

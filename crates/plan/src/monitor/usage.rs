@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use serde_json::Value;
 
 use soak_analysis::Series;
-use soak_api::{status::PodUsage, text};
+use soak_api::{checkpoint::PodUsage, text};
 
 /// Maximum length of a UID in bytes. Those of Kubernetes have 36, but the server of a tenant can return any string.
 const MAX_UID_BYTES: usize = 64;

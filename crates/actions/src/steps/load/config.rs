@@ -4,13 +4,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use serde_json::{Value, json};
 
-use super::super::pod_manifest::FILES_PATH;
-use soak_api::{
+use crate::steps::pod::manifest::FILES_PATH;
+use soak_api::spec::{
     connection::{RequestHeader, ValueSource},
     load::{self, HttpLoad, LoadRequest, LoadSpec, Protocol},
 };
 use soak_load::config::{Auth, Generator, Http, K6, Locust, Request, Script, Text, Tls, Variable};
-use soak_plan::plan::LoadPlan;
+use soak_plan::run::LoadPlan;
 
 /// Directory of the volume with the worker's program, in the image of a script.
 pub(super) const PROGRAM_DIRECTORY: &str = "/soak/bin";

@@ -4,26 +4,27 @@ use chrono::TimeDelta;
 use serde_json::{Value, json};
 
 use super::{
-    super::{
-        context::{RunIdentity, StepSettings, label_value, run_labels},
-        manifest::coerce_to_string,
-        pod_manifest::{self, FILES_PATH, MAX_FILES_BYTES, PodParts},
-    },
+    super::context::{RunIdentity, StepSettings, label_value, run_labels},
     config::{Inputs, PROGRAM_DIRECTORY, SCRIPT_DIRECTORY},
 };
-use crate::helper::PROGRAM;
-use soak_api::{
-    load::{LoadSpec, Script},
-    names::{label, reason},
-    step::{Action, LoadStep},
+use crate::steps::{
+    objects::manifest::coerce_to_string,
+    pod::manifest::{self, FILES_PATH, MAX_FILES_BYTES, PodParts},
 };
+use soak_api::{
+    names::{label, reason},
+    spec::{
+        load::{LoadSpec, Script},
+        step::{Action, LoadStep},
+    },
+};
+use soak_expr::{Scope, render_json};
+use soak_helper::PROGRAM;
+use soak_limits::clock;
 use soak_load::config::Config;
-use soak_net::clock;
 use soak_plan::{
     StepResult,
-    expr::{Scope, render_json},
-    names::worker_name,
-    plan::{LoadPlan, StepPlan},
+    run::{LoadPlan, StepPlan, names::worker_name},
 };
 
 /// File with the time at which a worker stops. The kubelet updates it when its annotation changes.
@@ -110,9 +111,9 @@ pub fn worker_manifest(
     labels.push((label::WORKER, assignment.number.to_string()));
     let mut template = default_template(&spec, image, &selector.into());
     if let Some(custom) = spec.template.clone() {
-        template = pod_manifest::merge_template(template, custom).map_err(invalid)?;
+        template = manifest::merge_template(template, custom).map_err(invalid)?;
     }
-    let trace = soak_plan::trace::Trace::new(&run.uid, assignment.run_attempt);
+    let trace = soak_plan::run::trace::Trace::new(&run.uid, assignment.run_attempt);
     let mut parts = PodParts {
         name: worker_name(&run.name, &run.uid, assignment.run_attempt, &plan.name, assignment.number),
         namespace: &run.namespace,
@@ -130,7 +131,7 @@ pub fn worker_manifest(
         helper_image: None,
     };
     parts.env.extend(settings.is_traced.then(|| trace.parent_variable(trace.run())));
-    pod_manifest::build(json!({"env": ([env, spec.env].concat()), "files": files, "template": template}), parts)
+    manifest::build(json!({"env": ([env, spec.env].concat()), "files": files, "template": template}), parts)
         .map_err(invalid)
 }
 

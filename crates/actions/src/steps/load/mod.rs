@@ -7,13 +7,15 @@ mod worker;
 use super::{
     StepKind,
     context::{StartedStep, StepContext},
-    dry_run::{self, DryRunError},
-    permissions::ObjectAccess,
     pod::pod_client,
+    preflight::{
+        dry_run::{self, DryRunError},
+        permissions::ObjectAccess,
+    },
 };
-use soak_api::step::{LoadStep, ResourceRef};
+use soak_api::spec::step::{LoadStep, ResourceRef};
 use soak_net::cluster::access::Permission;
-use soak_plan::observations::StepObservation;
+use soak_plan::protocol::observations::StepObservation;
 
 pub use manifest::{Assignment, worker_manifest};
 pub use worker::{Supervisor, WorkerHandle};

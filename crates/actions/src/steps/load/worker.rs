@@ -23,22 +23,20 @@ use super::{
         context::{RunIdentity, failed_request},
         logs,
         pod::stop_pod,
-        pod_state,
     },
     manifest::{DEADLINE_FILE, new_deadline},
 };
+use crate::steps::pod::state;
 use soak_analysis::load::Tick;
 use soak_api::{
+    checkpoint::Failure,
     names::{label, reason},
-    status::Failure,
 };
-use soak_net::{
-    clock,
-    cluster::{
-        Cluster,
-        error::{ApiFailure, Class},
-        pods::PodSummary,
-    },
+use soak_limits::clock;
+use soak_net::cluster::{
+    Cluster,
+    error::{ApiFailure, Class},
+    pods::PodSummary,
 };
 use soak_plan::{StepObservation, WorkerObservation, WorkerState};
 
@@ -212,7 +210,7 @@ impl Supervisor {
                     _ => {}
                 }
             }
-            match pod_state::evaluate(&pod, &[], true, clock::now()) {
+            match state::evaluate(&pod, &[], true, clock::now()) {
                 StepObservation::Finished(result) => return describe_end(result.failure, position.number > 0),
                 StepObservation::Pending { reason, message } => {
                     self.set_state(WorkerState::Pending(Failure { reason, message, ..Failure::default() }));

@@ -3,11 +3,17 @@
 use super::{messages::journal_entries, *};
 use crate::injection::{STEP_CHECK_INTERVAL, decide};
 use soak_api::{
-    ConditionStatus, condition,
-    failureinjection::{JournalEntry, RevertAction, ToxicRef},
-    status::StepState,
+    ConditionStatus,
+    checkpoint::StepState,
+    status::{
+        condition,
+        injection::{JournalEntry, RevertAction, ToxicRef},
+    },
 };
-use soak_plan::injection::{EntryObservation, InjectionPlan, RecoveryState, TargetSearch};
+use soak_plan::{
+    injection::InjectionPlan,
+    protocol::injection::{EntryObservation, RecoveryState, TargetSearch},
+};
 
 #[test]
 fn interrupted_injection_reverts_fault_without_waiting_for_recovery() {
@@ -293,7 +299,7 @@ fn fault_on_replaced_cluster_is_reported_as_left_behind() {
     }
     let status = world.status();
     assert_eq!((status.reason.as_str(), status.journal[0].state), (reason::LEFT_BEHIND, EntryState::LeftBehind));
-    let recovered = soak_api::condition::find(&status.conditions, "Recovered").unwrap();
+    let recovered = soak_api::status::condition::find(&status.conditions, "Recovered").unwrap();
     assert_eq!(recovered.status, soak_api::ConditionStatus::False);
 }
 
@@ -340,7 +346,7 @@ fn refused_revert_is_reported_once_until_user_acts() {
     start_revert(&mut world);
     let refused = entry(EntryObservation::Refused { message: "the API server refuses it; delete the object".into() });
     let stalled = |world: &World| {
-        let condition = soak_api::condition::find(&world.status().conditions, "Stalled").cloned();
+        let condition = soak_api::status::condition::find(&world.status().conditions, "Stalled").cloned();
         condition.map(|it| (it.status, it.reason, it.message))
     };
     for events in [1, 0, 0] {
@@ -392,7 +398,7 @@ fn removed_finalizer_is_added_again() {
 fn revert_that_downtime_of_operator_delays_is_not_measured() {
     let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
     world.settle_after(TimeDelta::minutes(10));
-    let recovery = soak_plan::injection::RecoveryState::Healthy { at: world.now, unhealthy_at: None };
+    let recovery = soak_plan::protocol::injection::RecoveryState::Healthy { at: world.now, unhealthy_at: None };
     let observations =
         InjectionObservations { recovery, interrupted_at: Some(world.now), ..InjectionObservations::default() };
     let status = world.decide(&observations).status;
@@ -415,7 +421,7 @@ fn rejected_credentials_do_not_count_against_recovery() {
     let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
     world.healthy = false;
     world.settle_after(TimeDelta::seconds(10));
-    let recovery = soak_plan::injection::RecoveryState::Unreadable { message: "expired".into() };
+    let recovery = soak_plan::protocol::injection::RecoveryState::Unreadable { message: "expired".into() };
     let observations = InjectionObservations { recovery, ..InjectionObservations::default() };
     for (minutes, expected) in [(2, reason::RECOVERING), (4, reason::CLUSTER_UNREACHABLE)] {
         world.now += TimeDelta::minutes(minutes);
@@ -509,7 +515,7 @@ fn fault_of_helper_ends_when_helper_exits() {
         let at = world.now;
         world.advance_time(TimeDelta::seconds(8));
         let entries = [(0, EntryObservation::HelperExited { at, has_lost_target })].into();
-        let recovery = soak_plan::injection::RecoveryState::Healthy { at: world.now, unhealthy_at: None };
+        let recovery = soak_plan::protocol::injection::RecoveryState::Healthy { at: world.now, unhealthy_at: None };
         let status =
             world.decide(&InjectionObservations { entries, recovery, ..InjectionObservations::default() }).status;
         assert_eq!((status.phase, status.journal[0].reverted_at), (InjectionPhase::Recovered, Some(at)));
@@ -650,7 +656,7 @@ fn unconfirmed_fault_counts_as_injected_if_revert_finds_it() {
         let mut world = World::new(&json!({"abort": true, "duration": "1m"}));
         world.injection.status = Some(soak_api::FailureInjectionStatus {
             phase: InjectionPhase::Injecting,
-            journal: vec![soak_api::failureinjection::JournalEntry { revert: revert.clone(), ..Default::default() }],
+            journal: vec![soak_api::status::injection::JournalEntry { revert: revert.clone(), ..Default::default() }],
             journaled_at: Some(world.now),
             ..Default::default()
         });
@@ -702,7 +708,7 @@ fn injection_whose_fault_remains_is_kept_after_ttl() {
     world.injection.status = Some(status);
     world.now += TimeDelta::hours(1);
     let effects = world.decide(&InjectionObservations::default()).effects;
-    assert_eq!(effects, [soak_plan::injection::InjectionEffect::RemoveFinalizer]);
+    assert_eq!(effects, [soak_plan::protocol::injection::InjectionEffect::RemoveFinalizer]);
 }
 
 #[test]

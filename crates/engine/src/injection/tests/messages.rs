@@ -3,10 +3,13 @@
 use super::*;
 use soak_api::{
     ConditionStatus::{self, False, True, Unknown},
-    FailureInjectionStatus, condition,
-    failureinjection::{FaultObject, JournalEntry, ObjectRef, RevertAction},
+    FailureInjectionStatus,
+    status::{
+        condition,
+        injection::{FaultObject, JournalEntry, ObjectRef, RevertAction},
+    },
 };
-use soak_plan::injection::{EntryObservation, RecoveryState, TargetSearch};
+use soak_plan::protocol::injection::{EntryObservation, RecoveryState, TargetSearch};
 
 /// Returns the status of the conditions `Ready`, `Injected` and `Recovered`.
 fn conditions(world: &World) -> [ConditionStatus; 3] {

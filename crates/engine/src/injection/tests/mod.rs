@@ -12,10 +12,10 @@ use serde_json::{Value, json};
 
 use super::InjectionDecision;
 use soak_api::{
-    failureinjection::{EntryState, InjectionPhase},
     names::reason,
+    status::injection::{EntryState, InjectionPhase},
 };
-use soak_plan::injection::{EntryObservation, InjectionEffect, InjectionObservations};
+use soak_plan::protocol::injection::{EntryObservation, InjectionEffect, InjectionObservations};
 use world::{Event, World};
 
 fn recovery() -> Value {

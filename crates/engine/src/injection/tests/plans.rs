@@ -97,7 +97,7 @@ fn resource_fault_has_success_and_failure_conditions() {
     let manifest = json!({"apiVersion": "chaos-mesh.org/v1alpha1", "kind": "PodChaos"});
     let fault = json!({"manifest": manifest, "successCondition": "object.status.there", "failureCondition": "object.status.bad"});
     let plan = parse(&json!({"resource": fault, "duration": "10s"})).unwrap();
-    let source = |condition: Option<soak_plan::expr::Condition>| condition.map(|it| it.source().to_owned());
+    let source = |condition: Option<soak_expr::Condition>| condition.map(|it| it.source().to_owned());
     assert_eq!(source(plan.success_condition).as_deref(), Some("object.status.there"));
     assert_eq!(source(plan.failure_condition).as_deref(), Some("object.status.bad"));
     assert_eq!(plan.duration, Duration::from_secs(10));

@@ -8,11 +8,12 @@ use serde_json::{Value, json};
 use super::super::{InjectionDecision, decide};
 use soak_api::{
     FailureInjection, FailureInjectionSpec, FailureInjectionStatus,
-    failureinjection::{EntryState, FieldChange, InjectionPhase, JournalEntry, ObjectRef, RevertAction},
     names::FINALIZER,
+    status::injection::{EntryState, FieldChange, InjectionPhase, JournalEntry, ObjectRef, RevertAction},
 };
-use soak_plan::injection::{
-    EntryObservation, InjectionEffect, InjectionObservations, InjectionPlan, RecoveryState, TargetSearch,
+use soak_plan::{
+    injection::InjectionPlan,
+    protocol::injection::{EntryObservation, InjectionEffect, InjectionObservations, RecoveryState, TargetSearch},
 };
 
 /// Event that the simulation can apply.

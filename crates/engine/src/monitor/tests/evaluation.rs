@@ -1,7 +1,7 @@
 //! Tests of the evaluation of monitors.
 
 use super::*;
-use soak_api::{Duration, monitor::Severity};
+use soak_api::{Duration, spec::monitor::Severity};
 
 fn monitor(spec: &Value) -> MonitorPlan {
     let mut monitor = json!({"name": "m"});

@@ -13,7 +13,7 @@ use crate::tests::{
     sample,
     world::{HOUR, World, spec_with_steps},
 };
-use soak_api::{monitor::Monitor, status::RunPhase};
+use soak_api::{checkpoint::RunPhase, spec::monitor::Monitor};
 use soak_plan::{
     Observations,
     monitor::{MonitorError, Subject, SubjectEvaluation, evaluate, parse},
@@ -222,7 +222,7 @@ fn monitor_of_role_evaluates_other_cluster_after_swap() {
     let (run, observation) = (world.run.clone(), Observations::default());
     let mut context = Context::new(&run, &observation, at(12));
     let status = world.run.status.as_mut().unwrap();
-    clusters::swap_roles(&plan, soak_api::status::Outcome::Succeeded, status, &mut context);
+    clusters::swap_roles(&plan, soak_api::checkpoint::Outcome::Succeeded, status, &mut context);
     assert_eq!(cluster(&world), "hub-b");
     assert!(
         !was_firing_during(&world.alert_status().items[0], at(12), at(20)),
@@ -243,7 +243,7 @@ fn monitor_cluster_must_exist_and_be_supported_by_source() {
     spec.monitors[0].cluster = Some("hub-b".into());
     assert!(Plan::parse(&spec).unwrap_err().to_string().contains("must not be set for promql monitors"));
     spec.monitors[0].promql = None;
-    spec.monitors[0].pod_health = Some(soak_api::monitor::PodHealthMonitor::default());
+    spec.monitors[0].pod_health = Some(soak_api::spec::monitor::PodHealthMonitor::default());
     let error = Plan::parse(&spec).unwrap_err().to_string();
     assert!(error.contains("spec.monitors[0].cluster: hub-b is neither a role nor a cluster"), "{error}");
     spec.clusters = serde_json::from_value(json!([{"name": "hub-b"}])).unwrap();

@@ -167,7 +167,7 @@ impl World {
         self.observation.runs.iter().map(|run| run.name.as_str()).collect()
     }
 
-    fn edit(&mut self, change: impl FnOnce(&mut soak_api::soakschedule::SoakScheduleSpec)) {
+    fn edit(&mut self, change: impl FnOnce(&mut soak_api::spec::soakschedule::SoakScheduleSpec)) {
         change(&mut self.schedule.spec);
         *self.schedule.metadata.generation.as_mut().unwrap() += 1;
         self.reconcile();

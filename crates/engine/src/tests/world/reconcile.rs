@@ -7,11 +7,10 @@ use chrono::TimeDelta;
 use super::{Pod, SUCCEEDS, World, live_attempts, pod_name};
 use crate::{Decision, decide};
 use soak_api::{
-    SoakRunStatus,
-    cluster::RoleSwapPolicy,
+    RunState,
+    checkpoint::{Outcome, OutputValue, SectionKind, StepStatus},
     names::{FINALIZER, reason},
-    status::{Outcome, OutputValue, SectionKind, StepStatus},
-    step::StartBehavior,
+    spec::{cluster::RoleSwapPolicy, step::StartBehavior},
 };
 use soak_plan::{
     Effect, MutexObservation, ObjectEventType, Observations, StepKey, StepObservation, StepResult, object_key,
@@ -43,7 +42,7 @@ impl World {
             "the finalizer was removed before the pods on other clusters"
         );
         let mut actions = 0;
-        let changed = decision.status != self.status() && decision.status != SoakRunStatus::default();
+        let changed = decision.status != self.status() && decision.status != RunState::default();
         if changed {
             if crash_after == 0 {
                 self.crash();
@@ -82,7 +81,7 @@ impl World {
 
     /// Returns the pods that a restarted operator deletes if its cache has an outdated status. A decision that changes the status deletes
     /// nothing, because the write fails with a conflict.
-    pub fn pods_deleted_with_status(&self, status: &SoakRunStatus) -> Vec<String> {
+    pub fn pods_deleted_with_status(&self, status: &RunState) -> Vec<String> {
         let mut run = self.run.clone();
         run.status = Some(status.clone());
         let observations = Observations { validation: None, steps: BTreeMap::new(), ..self.observe() };

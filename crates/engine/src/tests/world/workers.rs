@@ -6,7 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::World;
 use soak_analysis::load::{End, Tally, Tick, cause};
-use soak_api::status::{Activation, LoadStatus};
+use soak_api::checkpoint::{Activation, LoadStatus};
 use soak_plan::{WorkerObservation, WorkerState};
 
 /// Number of requests that a worker sends per second.
@@ -71,14 +71,14 @@ impl World {
     }
 
     pub(super) fn observe_workers(&self) -> BTreeMap<u32, WorkerObservation> {
-        let observe = |stored: &soak_api::status::Worker| {
+        let observe = |stored: &soak_api::checkpoint::Worker| {
             let worker = self.workers.get(&stored.number).filter(|worker| worker.is_followed)?;
             let (printed, limit) = (worker.ticks_until(self.now), stored.last_tick + BUFFER);
             let ticks = (stored.last_tick + 1..=printed.min(limit)).map(|it| Arc::new(self.tick(worker, it))).collect();
             let (is_full, is_stopping) = (printed >= limit, worker.is_stopping);
             Some((stored.number, WorkerObservation { state: WorkerState::Running, ticks, is_full, is_stopping }))
         };
-        self.run.status.iter().flat_map(soak_api::SoakRunStatus::workers).filter_map(observe).collect()
+        self.run.status.iter().flat_map(soak_api::RunState::workers).filter_map(observe).collect()
     }
 
     fn tick(&self, worker: &Worker, number: u64) -> Tick {

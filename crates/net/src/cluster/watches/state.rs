@@ -23,7 +23,7 @@ use super::{
     assumed::{AssumedState, Assumptions, ResponseState},
     cached_object::CachedObject,
 };
-use crate::memory::CacheMemory;
+use soak_limits::memory::CacheMemory;
 
 /// State of a watched object.
 #[derive(Clone, Debug)]
@@ -416,7 +416,7 @@ mod tests {
         let types = types();
         let mut state = synced(&[object("a", "1")]);
         state.memory = CacheMemory::for_namespace("too-large");
-        state.bytes = *crate::memory::BUDGET;
+        state.bytes = *soak_limits::memory::BUDGET;
         assert_eq!(state.handle_event(Ok(Event::Apply(object("b", "2"))), &types), [run("one")]);
         assert!(
             matches!(state.lookup("a"), Lookup::Failed { reason, transient: false, .. } if reason == "OutOfMemory")
@@ -467,7 +467,7 @@ mod tests {
         state.handle_event(Ok(Event::Init), &types);
         let mut large = object("a", "7");
         large.data = serde_json::json!({"data": {"a": "x".repeat(1 << 20)}});
-        let count = *crate::memory::BUDGET >> 20;
+        let count = *soak_limits::memory::BUDGET >> 20;
         let woken = (0..count)
             .any(|number| !state.assume(&format!("a{number}"), ResponseState::Object(&large), &types).is_empty());
         assert!(woken && state.assumed.bytes() == 0);

@@ -1,0 +1,23 @@
+//! `dns`: lets the DNS lookups of pods time out.
+
+use kube::api::DynamicObject;
+
+use super::network::parse_ranges;
+use crate::faults::{FaultContext, FaultKind, InjectionError, revert::helper};
+use soak_api::{spec::fault::DnsFault, status::injection::JournalEntry};
+
+impl FaultKind for DnsFault {
+    const PERMISSIONS: &'static str = "`get` and `list` on `pods`, and `create` on `pods/exec`";
+
+    async fn entries(
+        &self,
+        ctx: &FaultContext<'_>,
+        targets: &[DynamicObject],
+    ) -> Result<Vec<JournalEntry>, InjectionError> {
+        let mut arguments = vec!["dns".to_owned()];
+        for server in parse_ranges("spec.dns.servers", &self.servers)? {
+            arguments.extend(["--server".into(), server]);
+        }
+        helper::network_entries(ctx, targets, &arguments).await
+    }
+}

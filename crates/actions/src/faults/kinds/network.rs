@@ -1,0 +1,175 @@
+//! `network`: cuts the connections of pods to other addresses.
+
+use std::{collections::BTreeSet, net::IpAddr};
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::{
+    Resource, ResourceExt,
+    api::{DynamicObject, ListParams},
+};
+use serde_json::{Value, json};
+
+use crate::faults::{
+    FaultContext, FaultKind, InjectionError, object_client, parse_selector,
+    revert::{helper, network_policy},
+};
+use soak_api::{
+    names::reason,
+    spec::fault::{NetworkFault, PartitionMode},
+    status::injection::JournalEntry,
+};
+use soak_helper::Prefix;
+use soak_net::cluster::{error::ApiFailure, kinds::uid, object::is_path_segment, pages::Pages};
+
+/// Maximum number of pods that match the peer selector.
+const MAX_PEERS: usize = 1_000;
+
+/// Checks addresses and CIDR ranges, and returns them as ranges.
+pub(crate) fn parse_ranges(field: &str, ranges: &[String]) -> Result<Vec<String>, InjectionError> {
+    let parsed: Result<Vec<Prefix>, String> = ranges.iter().map(|text| text.parse()).collect();
+    let parsed =
+        parsed.map_err(|error| InjectionError::permanent(reason::INVALID_SPEC, format!("{field}: {error}")))?;
+    Ok(parsed.iter().map(ToString::to_string).collect())
+}
+
+/// Returns a running pod with only its name, UID and addresses, because there can be many peers. Returns `None` for other pods. It also
+/// ignores pods with invalid names, because the API server of a tenant can return names of any length.
+fn trim_pod(pod: DynamicObject) -> Option<DynamicObject> {
+    let has_terminated = matches!(pod.data["status"]["phase"].as_str(), Some("Succeeded" | "Failed"));
+    let addresses: Vec<Value> = addresses(&pod).into_iter().map(|ip| json!({"ip": ip})).collect();
+    let ObjectMeta { name, uid, .. } = pod.metadata;
+    let has_valid_names = [&name, &uid].into_iter().all(|name| name.as_deref().is_some_and(is_path_segment));
+    let metadata = ObjectMeta { name, uid, ..ObjectMeta::default() };
+    (!has_terminated && !addresses.is_empty() && has_valid_names).then(|| DynamicObject {
+        types: None,
+        metadata,
+        data: json!({"status": {"podIPs": addresses}}),
+    })
+}
+
+/// Returns the addresses of a pod, which are at most one of each family.
+pub(crate) fn addresses(pod: &DynamicObject) -> Vec<String> {
+    let status = &pod.data["status"];
+    let listed = status["podIPs"].as_array().into_iter().flatten().take(2).filter_map(|it| it["ip"].as_str());
+    let all: BTreeSet<&str> = listed.chain(status["podIP"].as_str()).collect();
+    all.into_iter().filter(|it| it.parse::<IpAddr>().is_ok()).map(str::to_owned).collect()
+}
+
+/// Returns the running pods that the peer selector matches, without the targets.
+pub(crate) async fn select_peers(
+    ctx: &FaultContext<'_>,
+    fault: &NetworkFault,
+    targets: &[DynamicObject],
+) -> Result<Vec<DynamicObject>, InjectionError> {
+    let (Some(selector), Some(first)) = (&fault.peer_selector, targets.first()) else { return Ok(Vec::new()) };
+    let selector = parse_selector("spec.network.peerSelector", selector)?;
+    let target = object_client(ctx, first).await?;
+    let api = target.api();
+    let mut pages = Pages::new(&api, ListParams::default().labels_from(&selector), MAX_PEERS);
+    let mut pods = Vec::new();
+    while let Some(page) = pages.next().await.map_err(ApiFailure::from)? {
+        pods.extend(page.into_iter().filter_map(trim_pod));
+    }
+    pods.retain(|pod| targets.iter().all(|target| uid(target) != uid(pod)));
+    if let Some(count) = fault.peer_count {
+        let names = pods.iter().filter_map(|pod| pod.meta().name.clone()).collect();
+        let selected = soak_plan::injection::choose(ctx.seed, names, usize::try_from(count).unwrap_or(usize::MAX));
+        pods.retain(|pod| selected.contains(&pod.name_any()));
+    }
+    if pods.is_empty() {
+        return Err(InjectionError::Temporary {
+            reason: reason::NO_MATCHING_TARGET.into(),
+            message: format!("no running pod in namespace {} matches the peer selector `{selector}`", target.namespace),
+        });
+    }
+    Ok(pods)
+}
+
+/// Returns the command-line arguments for the helper.
+fn helper_arguments(fault: &NetworkFault, peers: &[DynamicObject]) -> Result<Vec<String>, InjectionError> {
+    let mut arguments = vec!["cut".to_owned()];
+    if fault.isolates() {
+        arguments.push("--all".into());
+        for range in parse_ranges("spec.network.except", &fault.except)? {
+            arguments.extend(["--except".into(), range]);
+        }
+        return Ok(arguments);
+    }
+    let named = parse_ranges("spec.network.addresses", &fault.addresses)?;
+    let all: BTreeSet<String> = peers.iter().flat_map(addresses).chain(named).collect();
+    arguments.extend(all.into_iter().flat_map(|address| ["--address".to_owned(), address]));
+    Ok(arguments)
+}
+
+impl FaultKind for NetworkFault {
+    const PERMISSIONS: &'static str = "`get` and `list` on `pods`, and `create` on `pods/exec`. With the mode \
+        `NetworkPolicy`, `create`, `get`, `list` and `delete` on `networkpolicies` instead of `pods/exec`";
+
+    async fn entries(
+        &self,
+        ctx: &FaultContext<'_>,
+        targets: &[DynamicObject],
+    ) -> Result<Vec<JournalEntry>, InjectionError> {
+        let peers = select_peers(ctx, self, targets).await?;
+        if self.mode == PartitionMode::NetworkPolicy {
+            return network_policy::entries(ctx, self, targets, &peers).await;
+        }
+        helper::network_entries(ctx, targets, &helper_arguments(self, &peers)?).await
+    }
+}
+
+pub(crate) fn labels(pod: &DynamicObject) -> Value {
+    serde_json::to_value(pod.meta().labels.clone().unwrap_or_default()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn pod(name: &str, status: &Value) -> DynamicObject {
+        serde_json::from_value(json!({"metadata": {"name": name}, "status": status})).unwrap()
+    }
+
+    #[test]
+    fn partition_lists_each_peer_address_once() {
+        let peers = [
+            pod("a", &json!({"podIP": "10.0.0.7", "podIPs": [{"ip": "10.0.0.7"}, {"ip": "fd00::7"}]})),
+            pod("b", &json!({"podIP": "10.0.0.8"})),
+            pod("c", &json!({})),
+        ];
+        let fault = NetworkFault {
+            peer_selector: Some(soak_api::spec::selector::LabelSelector::default()),
+            addresses: vec!["10.1.2.3/16".into()],
+            ..NetworkFault::default()
+        };
+        let arguments = helper_arguments(&fault, &peers).unwrap().join(" ");
+        assert_eq!(arguments, "cut --address 10.0.0.7 --address 10.0.0.8 --address 10.1.0.0/16 --address fd00::7");
+    }
+
+    #[test]
+    fn invalid_peer_is_ignored() {
+        let long = "a".repeat(1 << 20);
+        let mut peer = pod("a", &json!({"podIP": "10.0.0.7", "message": long, "podIPs": vec![json!({"ip": long}); 9]}));
+        peer.metadata.uid = Some("u".into());
+        assert_eq!(trim_pod(peer.clone()).unwrap().data, json!({"status": {"podIPs": [{"ip": "10.0.0.7"}]}}));
+        peer.metadata.name = Some(long);
+        assert!(trim_pod(peer).is_none());
+    }
+
+    #[test]
+    fn partition_without_peers_blocks_all_addresses_except_exceptions() {
+        let fault = NetworkFault { except: vec!["10.88.0.1".into()], ..NetworkFault::default() };
+        assert_eq!(helper_arguments(&fault, &[]).unwrap(), ["cut", "--all", "--except", "10.88.0.1/32"]);
+    }
+
+    #[test]
+    fn invalid_address_error_names_field_and_value() {
+        let fault = NetworkFault { addresses: vec!["db.local".into()], ..NetworkFault::default() };
+        let Err(InjectionError::Permanent { message, .. }) = helper_arguments(&fault, &[]) else {
+            panic!("not rejected")
+        };
+        assert!(message.contains("spec.network.addresses") && message.contains("db.local"), "{message}");
+    }
+}

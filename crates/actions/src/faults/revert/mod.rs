@@ -1,0 +1,11 @@
+//! Ways to inject and revert the fault that a journal entry describes. Several kinds share each of them.
+//!
+//! This folder may use the context of a fault.
+
+pub(crate) mod fields;
+pub(crate) mod helper;
+pub(crate) mod helper_pod;
+pub(crate) mod network_policy;
+pub(crate) mod restore;
+pub(crate) mod rollback;
+pub(crate) mod toxic;

@@ -1,0 +1,147 @@
+//! Results of checks, and the data from which they are computed.
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Outcome, RunPhase, RunState};
+use crate::spec::criteria::Statistic;
+
+/// Outcome of a check or a coverage condition, with its explanation.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct CheckStatus {
+    /// Name of the check or the coverage condition.
+    pub name: String,
+    /// Outcome over all completed cycles.
+    pub outcome: Outcome,
+    /// Measured value, confidence interval, number of samples and threshold, in one sentence.
+    pub message: String,
+}
+
+/// Result of a check or a coverage condition.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct CheckResult {
+    /// Outcome and explanation, as in the status of the run.
+    #[serde(flatten)]
+    pub status: CheckStatus,
+    /// Numbers on which the outcome is based.
+    #[serde(flatten)]
+    pub evidence: Evidence,
+}
+
+/// Numbers on which the outcome of a check is based. They have the unit of the metric, except for rates and changes, where 1 means 100 %.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Evidence {
+    /// Name of the metric. Empty for a coverage condition.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub metric: String,
+    /// Statistic that was checked. Unset for a coverage condition.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub statistic: Option<Statistic>,
+    /// Value of the statistic, or number of cycles in which the coverage condition was true. Unset if there are too few samples.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<f64>,
+    /// Lower end of the confidence interval. Unset if there are too few samples.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub low: Option<f64>,
+    /// Upper end of the confidence interval. Unset if there are too few samples.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub high: Option<f64>,
+    /// Smallest allowed value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min: Option<f64>,
+    /// Largest allowed value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max: Option<f64>,
+    /// Number of samples.
+    pub samples: u64,
+    /// Mean of the samples, which later runs use as their baseline. Only set for the statistic `Change`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mean: Option<f64>,
+    /// Name and mean of the run that started the baseline. Later runs pass it on, so that a slow creep stays visible. Only set for the
+    /// statistic `Change`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
+    /// Whether the check has succeeded only because of an accepted regression.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub accepted: bool,
+}
+
+/// First run of a baseline.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Origin {
+    /// Name of the run.
+    pub run: String,
+    /// Mean of the metric in the run.
+    pub mean: f64,
+}
+
+/// Measurements of the earlier runs with which a run is compared.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BaselineData {
+    /// Names of the runs, newest first.
+    pub runs: Vec<String>,
+    /// Mean and number of samples in each run, by metric.
+    pub means: BTreeMap<String, Vec<(f64, u64)>>,
+    /// Largest distance between two samples of a run, by metric. Summaries have none for monitors.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub widths: BTreeMap<String, f64>,
+    /// First run of the baseline, by metric.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub origins: BTreeMap<String, Origin>,
+    /// Reason why the newest of the rejected runs can't be used.
+    pub rejection: Option<String>,
+    /// Whether the mean of a run excludes an accepted regression.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub omits_regression: bool,
+    /// Whether the summary of the newest rejected run is missing, damaged or not written yet. If true, the current run doesn't become the baseline.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_lost: bool,
+}
+
+/// Samples of a check, including those that its monitor has taken in the current cycle.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ProvisionalSamples {
+    /// Time at which the operator started the monitor. The monitor has the same samples in memory until it restarts.
+    pub watched_since: DateTime<Utc>,
+    /// Encoded samples.
+    pub samples: Vec<String>,
+}
+
+/// State of all checks and coverage conditions of a run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ChecksState {
+    /// Start of the first cycle and end of the latest one. `samples` covers this time.
+    pub period: Option<(DateTime<Utc>, DateTime<Utc>)>,
+    /// Encoded samples by the name of their check.
+    pub samples: BTreeMap<String, Vec<String>>,
+    /// Samples that replace those in `samples` if the operator restarts during the current cycle.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub provisional_samples: BTreeMap<String, ProvisionalSamples>,
+    /// Number of cycles in which each coverage condition was true, with its latest error.
+    pub coverage: BTreeMap<String, (u32, Option<String>)>,
+    /// Measurements of earlier runs.
+    pub baseline: BaselineData,
+    /// Latest results.
+    pub results: Vec<CheckResult>,
+}
+
+impl RunState {
+    /// Returns whether the run is inconclusive, but joins the baseline because all of its changes are within their thresholds. A baseline
+    /// of only successful runs would stay small and too fast.
+    pub fn joins_baseline(&self) -> bool {
+        let all = self.check_results().iter().map(|it| &it.evidence);
+        let mut changes = all.filter(|it| it.statistic == Some(Statistic::Change)).peekable();
+        let is_within = |it: &Evidence| {
+            let meets = |value: f64| it.min.is_none_or(|min| min <= value) && it.max.is_none_or(|max| value <= max);
+            it.mean.is_some() && it.value.is_some_and(meets)
+        };
+        self.phase == RunPhase::Inconclusive && changes.peek().is_some() && changes.all(is_within)
+    }
+}

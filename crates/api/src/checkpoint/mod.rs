@@ -1,0 +1,535 @@
+//! Status of a `SoakRun`. It contains all data that the engine needs to continue a run after a crash.
+//!
+//! The size is limited. The status contains the steps of one section (up to [`MAX_STEPS`]), ten recent cycles, [`MAX_METRICS`]
+//! distributions and [`MAX_TRACKED_OBJECTS`] tracked objects. The engine shortens long strings.
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Condition;
+use crate::{spec::step::DeleteAfter, status::condition::unobserved};
+
+mod check;
+mod cluster;
+mod load;
+mod monitor;
+mod notification;
+mod section;
+
+use crate::status::run::CheckpointError;
+pub use check::{BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, Origin, ProvisionalSamples};
+pub use cluster::{ClusterStatus, MutexStatus, is_same_cluster};
+pub use load::{Activation, FaultWindow, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, Slot, Worker};
+pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
+pub use notification::{Notification, NotificationKind, NotificationState};
+pub use section::{
+    FailedPods, Failure, FailureClass, OutputValue, PhaseStatus, PreviousAttempt, SectionKind, SectionStatus,
+    StepState, StepStatus,
+};
+
+/// Maximum number of steps in a spec, including the members of parallel groups.
+pub const MAX_STEPS: usize = 256;
+/// Maximum number of durations and outputs whose distributions are stored.
+pub const MAX_METRICS: usize = 48;
+/// Maximum number of outputs of the last cycle that the status keeps for the metrics.
+pub const MAX_LAST_OUTPUTS: usize = 32;
+/// Maximum number of objects that a run tracks at the same time.
+pub const MAX_TRACKED_OBJECTS: usize = 64;
+/// Maximum number of injections that a run keeps because their faults remain.
+pub const MAX_UNREVERTED_INJECTIONS: usize = 5;
+/// Number of recent cycles in the status.
+pub const RECENT_CYCLES: usize = 10;
+
+/// Phase of a run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub enum RunPhase {
+    /// The run has not started.
+    #[default]
+    Pending,
+    /// The API server validates the spec in a dry run.
+    Validating,
+    /// The setup is running.
+    SettingUp,
+    /// A cycle is running.
+    Running,
+    /// The run waits for its next cycle.
+    CoolingDown,
+    /// The cleanup is running.
+    CleaningUp,
+    /// The run has met its criteria.
+    Succeeded,
+    /// The run has not met its criteria, or could not be executed.
+    Failed,
+    /// The run has ended without enough data for a verdict.
+    Inconclusive,
+    /// The run was aborted or deleted.
+    Aborted,
+}
+
+impl RunPhase {
+    /// All phases.
+    pub const ALL: [Self; 10] = [
+        Self::Pending,
+        Self::Validating,
+        Self::SettingUp,
+        Self::Running,
+        Self::CoolingDown,
+        Self::CleaningUp,
+        Self::Succeeded,
+        Self::Failed,
+        Self::Inconclusive,
+        Self::Aborted,
+    ];
+
+    /// Returns whether the run has finished. Only a rerun changes a finished run.
+    pub const fn is_final(self) -> bool {
+        matches!(self, Self::Succeeded | Self::Failed | Self::Inconclusive | Self::Aborted)
+    }
+
+    /// Returns whether the phase can change to `next` (S2). Final phases change only if `spec.rerunToken` changes.
+    pub const fn may_become(self, next: Self) -> bool {
+        match self {
+            // One decision can start and finish the validation.
+            Self::Pending => matches!(next, Self::Validating) || Self::Validating.may_become(next),
+            Self::Validating => {
+                matches!(next, Self::SettingUp | Self::Running | Self::Succeeded | Self::Failed | Self::Aborted)
+            }
+            // One decision can start and finish a cleanup that has no steps.
+            Self::SettingUp | Self::CoolingDown => matches!(next, Self::Running | Self::CleaningUp) || next.is_final(),
+            Self::Running => matches!(next, Self::CoolingDown | Self::CleaningUp) || next.is_final(),
+            Self::CleaningUp => next.is_final(),
+            Self::Succeeded | Self::Failed | Self::Inconclusive | Self::Aborted => {
+                matches!(next, Self::Pending | Self::Validating | Self::Failed)
+            }
+        }
+    }
+
+    /// Returns the name of the phase in the status.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Pending => "Pending",
+            Self::Validating => "Validating",
+            Self::SettingUp => "SettingUp",
+            Self::Running => "Running",
+            Self::CoolingDown => "CoolingDown",
+            Self::CleaningUp => "CleaningUp",
+            Self::Succeeded => "Succeeded",
+            Self::Failed => "Failed",
+            Self::Inconclusive => "Inconclusive",
+            Self::Aborted => "Aborted",
+        }
+    }
+}
+
+/// Outcome of a section, phase or step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub enum Outcome {
+    /// Everything that is required has succeeded.
+    Succeeded,
+    /// Something that is required has failed.
+    Failed,
+    /// There is no result, for example because the run was aborted.
+    Inconclusive,
+}
+
+impl Outcome {
+    /// Returns the name of the outcome in statuses and records.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Succeeded => "Succeeded",
+            Self::Failed => "Failed",
+            Self::Inconclusive => "Inconclusive",
+        }
+    }
+}
+
+/// Object that a step created and that the operator deletes when its scope ends.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct TrackedObject {
+    /// API version of the object.
+    pub api_version: String,
+    /// Kind of the object.
+    pub kind: String,
+    /// Namespace of the object. Empty for cluster-scoped objects.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub namespace: String,
+    /// Name of the object.
+    pub name: String,
+    /// Name of the cluster. Empty for the operator's cluster.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cluster: String,
+    /// ID of the cluster, which contains the UID of its namespace `kube-system` and a digest of its URL and certificate authority.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cluster_id: String,
+    /// Secret and key with the kubeconfig of the cluster, such as `hub-a/kubeconfig`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub secret: String,
+    /// Scope after which the object is deleted.
+    pub delete_after: DeleteAfter,
+    /// Time at which the operator first tried to delete the object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deletion_requested_at: Option<DateTime<Utc>>,
+    /// Whether a `delete` step has deleted the object. The operator still tracks it, because a client can restore it from a backup.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deleted_by_step: bool,
+}
+
+impl TrackedObject {
+    /// Returns whether the object is a `FailureInjection`.
+    pub fn is_injection(&self) -> bool {
+        self.kind == "FailureInjection" && self.api_version.starts_with(crate::names::GROUP)
+    }
+}
+
+/// Number of cycles by outcome.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CycleCounts {
+    /// Number of finished cycles. A cycle counts after its record is stored.
+    pub completed: u32,
+    /// Number of successful cycles.
+    pub succeeded: u32,
+    /// Number of failed cycles.
+    pub failed: u32,
+    /// Number of cycles that were stopped before they had a result.
+    pub inconclusive: u32,
+    /// Number of failed cycles since the last successful one.
+    pub consecutive_failures: u32,
+    /// Number of failed cycles whose failure was transient.
+    #[serde(default)]
+    pub transient_failures: u32,
+    /// Number of failed cycles whose failure occurred during an injected fault or the recovery from it.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub failures_during_faults: u32,
+}
+
+/// Summary of a finished cycle.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CycleSummary {
+    /// Number of the cycle.
+    pub number: u32,
+    /// Outcome of the cycle: `Succeeded`, `Failed` or `Inconclusive`.
+    pub outcome: Outcome,
+    /// Reason and message of the failure, as `REASON: MESSAGE`. Empty if the cycle succeeded.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub reason: String,
+    /// Time at which the cycle started.
+    pub started_at: DateTime<Utc>,
+    /// Duration of the cycle in milliseconds.
+    pub duration_milliseconds: i64,
+    /// Digest of the record.
+    pub digest: String,
+}
+
+/// Distribution of a duration in seconds, or of a numeric output, over all cycles.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Metric {
+    /// Name of the metric: `cycle`, `phases.NAME` or `steps.NAME.outputs.OUTPUT`.
+    pub name: String,
+    /// Sketch of the distribution, encoded as a string.
+    pub sketch: String,
+}
+
+/// Suspension of a run after a failed cycle, whose objects stay for inspection.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Hold {
+    /// Number of the failed cycle.
+    pub cycle: u32,
+    /// Time at which the run continues.
+    pub until: DateTime<Utc>,
+    /// Value of `spec.resumeToken` when the cycle failed. The run continues when the value changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resume_token: Option<String>,
+}
+
+/// Cause for the end of a run. It doesn't change after it is set.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Termination {
+    /// Machine-readable reason in CamelCase.
+    pub reason: String,
+    /// Human-readable description of the cause.
+    pub message: String,
+    /// Time at which the cause was set.
+    pub at: DateTime<Utc>,
+}
+
+/// Identifies the record of a section within a run attempt.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub struct RecordRef {
+    /// Kind of the section: `Setup`, `Cycle` or `Cleanup`.
+    pub section: SectionKind,
+    /// Number of the cycle. Zero for the setup and the cleanup.
+    pub cycle: u32,
+}
+
+/// Record in a ConfigMap that is not in the object store yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct PendingRecord {
+    /// Section and cycle of the record.
+    #[serde(flatten)]
+    pub record: RecordRef,
+    /// Digest of the record. Tenants can replace the ConfigMap, but not the status.
+    pub digest: String,
+}
+
+/// Stored records of a run attempt.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StoredRecords {
+    /// Numbers of the successful cycles whose records are stored, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub succeeded: Vec<u32>,
+    /// Numbers of the other cycles whose records are stored, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failed: Vec<u32>,
+    /// Digest of the summary. Unset until it is stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
+    /// Records in ConfigMaps that are not in the object store yet, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pending_upload: Vec<PendingRecord>,
+}
+
+/// Complete state of a run. `status/stored.rs` defines how it is stored.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(remote = "Self", rename_all = "camelCase")]
+pub struct RunState {
+    /// Generation of the spec that the status describes, or -1 if the run was not reconciled yet.
+    #[serde(default = "unobserved")]
+    pub observed_generation: i64,
+    /// Phase of the run.
+    #[serde(default)]
+    pub phase: RunPhase,
+    /// Machine-readable reason for the phase, in CamelCase.
+    #[serde(default)]
+    pub reason: String,
+    /// Current activity, or why the run has ended.
+    #[serde(default)]
+    pub message: String,
+    /// Conditions `Succeeded`, `Completed`, `Reconciling`, `Stalled`, `Alerting` and `RecordsStored`.
+    #[serde(default)]
+    pub conditions: Vec<Condition>,
+    /// Number of the run attempt, starting at 1. Each rerun increases it.
+    #[serde(default)]
+    pub attempt: u32,
+    /// Value of `spec.rerunToken` when the run attempt started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rerun_token: Option<String>,
+    /// Digest of all fields of the spec that must not change during the run attempt.
+    #[serde(default)]
+    pub spec_digest: String,
+    /// Time at which the run attempt started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started_at: Option<DateTime<Utc>>,
+    /// Time at which the run attempt finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finished_at: Option<DateTime<Utc>>,
+    /// Time at which the operator first reconciled the run attempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queued_at: Option<DateTime<Utc>>,
+    /// Time since which the run is suspended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suspended_at: Option<DateTime<Utc>>,
+    /// Total duration of earlier suspensions in milliseconds.
+    #[serde(default)]
+    pub suspended_milliseconds: i64,
+    /// Set after a failed cycle, until its objects are deleted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<Hold>,
+    /// Whether the API server has accepted the spec.
+    #[serde(default)]
+    pub validated: bool,
+    /// Whether the setup has succeeded, or the run has none.
+    #[serde(default)]
+    pub setup_completed: bool,
+    /// Steps of the finished setup, which the expressions of later sections can read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub setup_steps: Vec<StepStatus>,
+    /// Number of cycles by outcome.
+    #[serde(default)]
+    pub cycles: CycleCounts,
+    /// Start of the first cycle, while all cycles have failed with the same infrastructure error.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failing_since: Option<DateTime<Utc>>,
+    /// Number of cycles that failed with an infrastructure error.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub infrastructure_failures: u32,
+    /// Number of completed cycles and of all cycles, such as `12/20`.
+    #[serde(default)]
+    pub progress: String,
+    /// Current cycle, phase and step, such as `13 activation/restore`.
+    #[serde(default)]
+    pub current_step: String,
+    /// Share of successful cycles with its confidence interval, such as `0.950 (0.764-0.991)`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub success_rate: String,
+    /// Current cluster of each role.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub roles: BTreeMap<String, String>,
+    /// Number of times that the roles have swapped.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub role_swaps: u32,
+    /// State of each cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub clusters: Vec<ClusterStatus>,
+    /// Mutex of the run. Set when the run first requests it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mutex: Option<MutexStatus>,
+    /// Setup, cycle or cleanup that is running, or whose record is not stored yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub current_section: Option<SectionStatus>,
+    /// Time at which the next cycle starts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_cycle_at: Option<DateTime<Utc>>,
+    /// Cause for the end of the run. Set before the cleanup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub termination: Option<Termination>,
+    /// Failure of the cleanup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cleanup_failure: Option<Failure>,
+    /// Names of the injections whose faults remain.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreverted_injections: Vec<String>,
+    /// Number of cycles that have tested each fault, by `PHASE/STEP`. A fault appears after its step has started for the first time.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub tested_faults: BTreeMap<String, u32>,
+    /// Number of cycles in which a step had the reason `NoOverlap`.
+    #[serde(default)]
+    pub cycles_without_overlap: u32,
+    /// Whether the cleanup has finished, or the run has none.
+    #[serde(default)]
+    pub cleanup_completed: bool,
+    /// Objects that the operator deletes when their scope ends.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tracked_objects: Vec<TrackedObject>,
+    /// Last ten cycles, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recent_cycles: Vec<CycleSummary>,
+    /// Distributions of durations and numeric outputs over all cycles.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub metrics: Vec<Metric>,
+    /// State of checks and coverage conditions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checks: Option<Box<ChecksState>>,
+    /// Stored records of the run attempt.
+    #[serde(default)]
+    pub records: StoredRecords,
+    /// Alerts of monitors.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alerts: Option<Alerts>,
+    /// Time at which the last successful cycle finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub succeeded_at: Option<DateTime<Utc>>,
+    /// Numbers and booleans that the last cycle has returned, by `STEP.OUTPUT`. At most [`MAX_LAST_OUTPUTS`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub last_outputs: BTreeMap<String, f64>,
+    /// Loads that have started.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub loads: Vec<LoadStatus>,
+    /// Number of workers that the loads have started.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub started_workers: u32,
+    /// Notifications that the receiver has not accepted yet.
+    #[serde(default, skip_serializing_if = "NotificationState::is_empty")]
+    pub notifications: NotificationState,
+    /// Reason why the state could not be restored. The other fields then contain only the readable part of the status.
+    #[serde(skip)]
+    pub checkpoint_error: Option<CheckpointError>,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde's signature")]
+pub(crate) const fn is_zero(value: &u32) -> bool {
+    *value == 0
+}
+
+impl RunState {
+    /// Returns the states of the monitors.
+    pub fn monitors(&self) -> &[MonitorStatus] {
+        self.alerts.as_ref().map_or(&[], |alerts| &alerts.monitors)
+    }
+
+    /// Returns when the last successful cycle finished. Older releases stored this only for the recent cycles.
+    pub fn last_success_at(&self) -> Option<DateTime<Utc>> {
+        let recent = self.recent_cycles.iter().rfind(|cycle| cycle.outcome == Outcome::Succeeded);
+        let recent = recent.and_then(|it| {
+            it.started_at.checked_add_signed(chrono::TimeDelta::try_milliseconds(it.duration_milliseconds)?)
+        });
+        self.succeeded_at.max(recent)
+    }
+
+    /// Returns the state of a load, if it has started.
+    pub fn load(&self, name: &str) -> Option<&LoadStatus> {
+        self.loads.iter().find(|load| load.name == name)
+    }
+
+    /// Returns the current workers of all loads.
+    pub fn workers(&self) -> impl Iterator<Item = &Worker> {
+        self.loads.iter().flat_map(|load| &load.activation).flat_map(Activation::workers)
+    }
+
+    /// Returns the latest results of the checks, followed by those of the coverage conditions.
+    pub fn check_results(&self) -> &[CheckResult] {
+        self.checks.as_ref().map_or(&[], |checks| &checks.results)
+    }
+}
+
+impl Default for RunState {
+    fn default() -> Self {
+        Self {
+            observed_generation: unobserved(),
+            phase: RunPhase::default(),
+            reason: String::new(),
+            message: String::new(),
+            conditions: Vec::new(),
+            attempt: 0,
+            rerun_token: None,
+            spec_digest: String::new(),
+            started_at: None,
+            finished_at: None,
+            queued_at: None,
+            suspended_at: None,
+            suspended_milliseconds: 0,
+            hold: None,
+            validated: false,
+            setup_completed: false,
+            setup_steps: Vec::new(),
+            cycles: CycleCounts::default(),
+            failing_since: None,
+            infrastructure_failures: 0,
+            progress: String::new(),
+            current_step: String::new(),
+            success_rate: String::new(),
+            roles: BTreeMap::new(),
+            role_swaps: 0,
+            clusters: Vec::new(),
+            mutex: None,
+            current_section: None,
+            next_cycle_at: None,
+            termination: None,
+            cleanup_failure: None,
+            unreverted_injections: Vec::new(),
+            tested_faults: BTreeMap::new(),
+            cycles_without_overlap: 0,
+            cleanup_completed: false,
+            tracked_objects: Vec::new(),
+            recent_cycles: Vec::new(),
+            metrics: Vec::new(),
+            checks: None,
+            records: StoredRecords::default(),
+            alerts: None,
+            loads: Vec::new(),
+            succeeded_at: None,
+            last_outputs: BTreeMap::new(),
+            started_workers: 0,
+            notifications: NotificationState::default(),
+            checkpoint_error: None,
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Notifications about a run that the receiver has not accepted yet.
+
+use chrono::{DateTime, Utc};
+use serde::{Deserialize, Serialize};
+
+use super::RecordRef;
+use crate::spec::monitor::Severity;
+
+/// Subject of a notification.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum NotificationKind {
+    /// A cycle failed after a successful one, or as the first one.
+    CycleFailed,
+    /// A cycle succeeded after failed ones.
+    Recovered,
+    /// An alert started to fire.
+    AlertFiring,
+    /// A fault could not be reverted.
+    FaultNotReverted,
+    /// The run has a verdict.
+    RunFinished,
+}
+
+impl NotificationKind {
+    /// Returns the name that receivers see.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::CycleFailed => "CycleFailed",
+            Self::Recovered => "Recovered",
+            Self::AlertFiring => "AlertFiring",
+            Self::FaultNotReverted => "FaultNotReverted",
+            Self::RunFinished => "RunFinished",
+        }
+    }
+}
+
+/// Notification about a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Notification {
+    /// Number of the run attempt and of the notification, such as `1-3`. A repeated notification has the same ID.
+    pub id: String,
+    /// Subject of the notification.
+    pub kind: NotificationKind,
+    /// Time of the event.
+    pub at: DateTime<Utc>,
+    /// Severity of the event.
+    pub severity: Severity,
+    /// Machine-readable reason in CamelCase.
+    pub reason: String,
+    /// Human-readable description of the event.
+    pub message: String,
+    /// Alert or injection that the notification is about.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub subject: String,
+    /// Section during which the event occurred, or whose failure explains the verdict.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub record: Option<RecordRef>,
+    /// Number of earlier notifications that this one replaces, because there were too many.
+    #[serde(default, skip_serializing_if = "super::is_zero")]
+    pub omitted: u32,
+    /// Time from which the notification can be sent. Unset while it waits, because there were too many within an hour.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub released_at: Option<DateTime<Utc>>,
+}
+
+/// State of the notifications about a run attempt.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct NotificationState {
+    /// Number of notifications that were created.
+    #[serde(default)]
+    pub count: u32,
+    /// Notifications that the receiver has not accepted yet, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pending: Vec<Notification>,
+    /// Times of the latest notifications that count towards the hourly limit, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub counted_at: Vec<DateTime<Utc>>,
+}
+
+impl NotificationState {
+    /// Returns whether there was no notification yet.
+    pub const fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+}

@@ -1,0 +1,276 @@
+//! Criteria that determine whether a run succeeds.
+
+use kube::KubeSchema;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::{
+    records::RunRef,
+    spec::step::{MAX_EXPRESSION_BYTES, schema},
+    unit::Unit,
+};
+
+/// Maximum number of checks per run. A check of `phases.*` counts once for each phase.
+pub const MAX_CHECKS: usize = 32;
+/// Maximum number of coverage conditions per run.
+pub const MAX_COVERAGE: usize = 16;
+
+/// Criteria that determine whether a run succeeds.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Criteria {
+    /// Minimum share of successful cycles, as a decimal such as `"0.95"`. Inconclusive cycles are ignored. If unset, all cycles must
+    /// succeed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 12), regex(pattern = r"^(0(\.[0-9]+)?|1(\.0+)?)$"))]
+    pub min_success_rate: Option<String>,
+    /// Confidence with which the verdict must hold, as a decimal such as `"0.95"`. With too few cycles, the run is inconclusive. If unset,
+    /// the measured values are compared with `minSuccessRate` and the thresholds of the checks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 12), regex(pattern = r"^0\.[0-9]*[1-9][0-9]*$"))]
+    pub confidence: Option<String>,
+    /// Policy for ending the run early. `Never` (default): all cycles run. `WhenSettled`: the run ends when the remaining cycles can't
+    /// change the verdict. `Sequential`: the success rate is tested after each cycle, and the run ends as soon as it meets or misses the
+    /// criteria. A run with `checks` can fail early, but never succeeds early.
+    #[serde(default, skip_serializing_if = "EarlyStop::is_never")]
+    pub early_stop: EarlyStop,
+    /// Thresholds for metrics over the whole run. If a check fails, the run fails. If a check has too few samples, the run is inconclusive.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_CHECKS))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub checks: Vec<Check>,
+    /// Situations that the run must have tested. If one occurred too rarely, the run is inconclusive.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_COVERAGE))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub coverage: Vec<Coverage>,
+    /// Earlier runs for checks with the statistic `Change`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub baseline: Option<Box<Baseline>>,
+}
+
+/// Thresholds for a statistic of a metric over the whole run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Check {
+    /// Name of the check.
+    #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    pub name: String,
+    /// Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`, or
+    /// `steps.NAME/*.outputs.OUTPUT` for those of all steps of a parallel group or of `forEach` together. Samples
+    /// of a monitor: `monitors.NAME`, and for `podUsage` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`. Outcomes of requests:
+    /// `loads.NAME` or `loads.NAME.requests.REQUEST`, and with `.latency` their latencies. With `.rate` or `.failureRate`, one value per cycle.
+    #[schemars(length(min = 1, max = 200))]
+    pub metric: String,
+    /// Name of the metric by which `metric` is divided. Required for the statistic `Ratio`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 200))]
+    pub per: Option<String>,
+    /// Statistic that is compared with the thresholds: `Min`, `Max`, `Mean`, `Sum`, `P50`, `P90`, `P95`, `P99`, `Ratio`, `FailureRate`,
+    /// `TransientFailureRate`, `GrowthPerHour`, or `Change` since the baseline.
+    pub statistic: Statistic,
+    /// Unit of the samples of an output or a monitor, such as `Milliseconds`, `Mebibytes`, `Percent` (0 to 100) or `Fraction` (0 to 1).
+    /// Defaults to the unit in which the name of the metric ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unit: Option<Unit>,
+    /// Smallest allowed value, such as `100`, `2s`, `10Mi` or `5%`. At least one of `min` and `max` is required.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::anything")]
+    pub min: Option<Value>,
+    /// Largest allowed value, in the same format as `min`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::anything")]
+    pub max: Option<Value>,
+    /// Number of samples below which the check is inconclusive. The default depends on the statistic, such as 100 for `P99`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 1_000_000_000))]
+    pub min_samples: Option<u32>,
+    /// Known regression, for which other thresholds apply until a date.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accept: Option<AcceptedRegression>,
+}
+
+/// Number that summarizes the samples of a metric.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Statistic {
+    /// Smallest sample.
+    Min,
+    /// Largest sample.
+    Max,
+    /// Mean of the samples.
+    #[default]
+    Mean,
+    /// Sum of the samples.
+    Sum,
+    /// Median.
+    P50,
+    /// 90th percentile.
+    P90,
+    /// 95th percentile.
+    P95,
+    /// 99th percentile.
+    P99,
+    /// Sum of the samples, divided by the sum of another metric.
+    Ratio,
+    /// Share of the cycles or requests that failed, or of the evaluations of a monitor in which an alert condition was true.
+    FailureRate,
+    /// Share of the cycles that had a transient failure.
+    TransientFailureRate,
+    /// Increase of the samples per hour.
+    GrowthPerHour,
+    /// Increase of the mean, as a share of the mean of the baseline.
+    Change,
+}
+
+impl Statistic {
+    /// Returns the name of the statistic in messages.
+    pub const fn title(self) -> &'static str {
+        match self {
+            Self::Min => "Minimum",
+            Self::Max => "Maximum",
+            Self::Mean => "Mean",
+            Self::Sum => "Sum",
+            Self::P50 => "Median",
+            Self::P90 => "P90",
+            Self::P95 => "P95",
+            Self::P99 => "P99",
+            Self::Ratio => "Ratio",
+            Self::FailureRate => "Failure rate",
+            Self::TransientFailureRate => "Transient failure rate",
+            Self::GrowthPerHour => "Hourly growth",
+            Self::Change => "Change",
+        }
+    }
+
+    /// Returns the share of the samples below a percentile, or `None` for other statistics.
+    pub const fn quantile(self) -> Option<f64> {
+        match self {
+            Self::P50 => Some(0.5),
+            Self::P90 => Some(0.9),
+            Self::P95 => Some(0.95),
+            Self::P99 => Some(0.99),
+            _ => None,
+        }
+    }
+
+    /// Returns the default of `minSamples`. With fewer samples, a percentile would be the maximum.
+    pub const fn min_samples(self) -> u32 {
+        match self {
+            Self::P50 => 2,
+            Self::Change => 4,
+            Self::P90 | Self::GrowthPerHour => 10,
+            Self::P95 => 20,
+            Self::P99 => 100,
+            _ => 1,
+        }
+    }
+}
+
+/// Known regression. It has thresholds and expires, so that it doesn't hide new regressions.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct AcceptedRegression {
+    /// Reason why the regression is accepted, such as a link to an issue.
+    #[schemars(length(min = 1, max = 200))]
+    pub reason: String,
+    /// Last day (UTC) on which a run can start with these thresholds, such as `"2027-01-31"`.
+    #[schemars(length(max = 10))]
+    pub until: String,
+    /// Smallest allowed value until that day. At least one of `min` and `max` is required.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::anything")]
+    pub min: Option<Value>,
+    /// Largest allowed value until that day.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::anything")]
+    pub max: Option<Value>,
+}
+
+/// Situation that a run must have tested.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Coverage {
+    /// Name of the situation. It must differ from the names of the checks.
+    #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    pub name: String,
+    /// CEL condition that is evaluated at the end of each cycle, such as `steps.load.outputs.retries > 0`.
+    #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
+    pub expression: String,
+    /// Minimum number of cycles in which the condition must be true. Defaults to 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub min_cycles: Option<u32>,
+}
+
+/// Earlier runs with which a run is compared. Exactly one of `run`, `lastRuns` and `path` is required.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Baseline {
+    /// Name of a finished run in the same namespace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub run: Option<String>,
+    /// Number of earlier runs to compare with, from 1 to 20. The operator uses the latest runs of the same schedule that succeeded, or that
+    /// were inconclusive although their changes were within the thresholds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 20))]
+    pub last_runs: Option<u8>,
+    /// Directory of a run attempt in the object store, below the directory of the namespace, such as `release-1/UID/a1`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 320))]
+    pub path: Option<String>,
+    /// Differences that don't prevent a comparison: `Parameters`, `Spec`, `Versions` or `Cluster`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 4))]
+    pub ignore: Vec<Difference>,
+}
+
+impl Baseline {
+    /// Returns the run attempt in `path`, or `None` if the path is unset or invalid.
+    pub fn stored_run(&self, namespace: &str) -> Option<RunRef> {
+        let parts: Vec<&str> = self.path.as_deref()?.splitn(3, '/').collect();
+        let [name, uid, attempt] = parts[..] else { return None };
+        let attempt = attempt.strip_prefix('a')?.parse().ok()?;
+        let is_valid = [name, uid].iter().all(|part| part.starts_with(|c: char| c.is_ascii_alphanumeric()));
+        is_valid.then(|| RunRef { name: name.into(), namespace: namespace.into(), uid: uid.into(), attempt })
+    }
+}
+
+/// Difference between two runs that prevents their comparison.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Difference {
+    /// A parameter has another value.
+    Parameters,
+    /// The setup, the phases, the injections, the loads, the monitors or the cooldown differ.
+    Spec,
+    /// A cluster has another minor version of Kubernetes.
+    Versions,
+    /// The runs used different clusters.
+    Cluster,
+}
+
+impl Difference {
+    /// All differences.
+    pub const ALL: [Self; 4] = [Self::Parameters, Self::Spec, Self::Versions, Self::Cluster];
+}
+
+/// Policy for ending a run early.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum EarlyStop {
+    /// All cycles run.
+    #[default]
+    Never,
+    /// The run ends when the remaining cycles can't change the verdict. With `minSuccessRate`, this requires `cycles`.
+    WhenSettled,
+    /// The success rate is tested after each cycle, and the run ends as soon as it meets or misses the criteria. Requires `minSuccessRate`
+    /// and `confidence`. The test remains valid although it is repeated.
+    Sequential,
+}
+
+impl EarlyStop {
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde's signature")]
+    const fn is_never(&self) -> bool {
+        matches!(self, Self::Never)
+    }
+}

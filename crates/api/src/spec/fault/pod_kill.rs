@@ -1,0 +1,32 @@
+//! `podKill`: deletes pods.
+
+use kube::KubeSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{FaultLifetime, FaultSpec};
+use crate::{Duration, spec::step::is_false};
+
+/// Fault that deletes pods. Their controllers create new ones.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PodKillFault {
+    /// Time that the pods have to terminate, in whole seconds. Defaults to their `terminationGracePeriodSeconds`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grace_period: Option<Duration>,
+    /// Whether to delete the pods immediately, as `kubectl delete --force` does. Must not be set together with `gracePeriod`.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub force: bool,
+}
+
+impl FaultSpec for PodKillFault {
+    const TARGET_KIND: Option<(&'static str, &'static str)> = Some(("v1", "Pod"));
+
+    fn lifetime(&self) -> FaultLifetime {
+        FaultLifetime::Instant
+    }
+
+    fn problem(&self) -> Option<(&'static str, String)> {
+        (self.force && self.grace_period.is_some_and(|grace| !grace.is_zero()))
+            .then(|| ("force", "must not be set together with gracePeriod".into()))
+    }
+}

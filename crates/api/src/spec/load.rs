@@ -1,0 +1,283 @@
+//! Loads: requests that worker pods send to the system under test.
+
+use kube::KubeSchema;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::{
+    Duration,
+    spec::{
+        connection::{Auth, RequestHeader, Tls, ValueSource},
+        step::{is_false, schema},
+    },
+};
+
+/// Maximum number of loads of a run, including `load` steps.
+pub const MAX_LOADS: usize = 8;
+/// Maximum number of workers of a load. The administrator can set a lower limit.
+pub const MAX_WORKERS: u32 = 256;
+/// Maximum number of requests per second.
+pub const MAX_RATE: u32 = 10_000_000;
+/// Maximum number of stages of a load.
+pub const MAX_STAGES: usize = 32;
+
+const PERCENTAGE: &str = r"^[0-9]+(\.[0-9]+)?%$";
+
+/// Load that lasts from the first cycle to the last one.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+pub struct Load {
+    /// Name of the load. Checks and expressions read its results as `loads.NAME`.
+    #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    pub name: String,
+    /// Requests and workers of the load.
+    #[serde(flatten)]
+    pub spec: LoadSpec,
+}
+
+/// Requests and workers of a load. Exactly one of `http`, `k6` and `locust` is set.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct LoadSpec {
+    /// Number of requests per second that all workers together send with `http`. With `stages`, the rate at the start, which defaults to 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(max = MAX_RATE))]
+    pub rate: Option<u32>,
+    /// Changes of the rate of `http`, in order. The rate of the last stage continues until the load ends.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_STAGES))]
+    pub stages: Vec<Stage>,
+    /// Number of pods that share the load. Defaults to 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = MAX_WORKERS))]
+    pub workers: Option<u32>,
+    /// Time at the start of the load whose requests don't count. The first cycle, or the next step, waits for its end. Defaults to 0s.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warm_up: Option<Duration>,
+    /// Share of the requested load that the workers must send for the run to succeed, as a percentage. Defaults to `99%`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 12), regex(pattern = PERCENTAGE))]
+    pub min_share: Option<String>,
+    /// Share of failed requests within ten seconds at which the load stops and fails, such as `50%`. If unset, failures don't stop it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 12), regex(pattern = PERCENTAGE))]
+    pub stop_at_failure_rate: Option<String>,
+    /// Requests for the built-in generator, which needs no script or image.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http: Option<Box<HttpLoad>>,
+    /// Script for k6. It determines the rate, and its thresholds become checks of the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub k6: Option<Box<K6Load>>,
+    /// Script for Locust.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub locust: Option<Box<LocustLoad>>,
+    /// Environment variables of the workers, each with `name` and `value` or `valueFrom`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "schema::objects")]
+    pub env: Vec<Value>,
+    /// Resource requests and limits of each worker. They replace the defaults: requests of 100m CPU and 32Mi, and limits of 1 CPU and 256Mi.
+    /// Scripts request 128Mi, and have limits of 2 CPUs and 1Gi.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::object")]
+    pub resources: Option<Value>,
+    /// Pod template of the workers with `metadata` and `spec`, for fields such as `nodeSelector` and `imagePullSecrets`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::object")]
+    pub template: Option<Value>,
+}
+
+impl LoadSpec {
+    /// Returns the name of the field with the generator.
+    pub const fn generator(&self) -> &'static str {
+        match (&self.k6, &self.locust) {
+            (Some(_), _) => "k6",
+            (_, Some(_)) => "locust",
+            _ => "http",
+        }
+    }
+
+    /// Returns the script of k6 or Locust.
+    pub fn script(&self) -> Option<&Script> {
+        self.k6.as_ref().map(|k6| &k6.script).or(self.locust.as_ref().map(|locust| &locust.script))
+    }
+}
+
+/// Even change of the rate.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+pub struct Stage {
+    /// Number of requests per second at the end of the stage.
+    #[schemars(range(max = MAX_RATE))]
+    pub rate: u32,
+    /// Duration of the stage. With 0s, the rate changes at once.
+    pub duration: Duration,
+}
+
+/// Requests of the built-in generator.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HttpLoad {
+    /// Requests to send, each as often as its weight says.
+    #[schemars(length(min = 1, max = 32))]
+    pub requests: Vec<LoadRequest>,
+    /// Headers of all requests.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    pub headers: Vec<RequestHeader>,
+    /// Credentials of all requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auth: Option<Auth>,
+    /// Certificates for URLs with the scheme `https`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<Tls>,
+    /// Values that change with each request. URLs and bodies contain them as `$(NAME)`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub variables: Vec<Variable>,
+    /// Version of HTTP: `HTTP1` (default) or `HTTP2`, which also works without TLS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protocol: Option<Protocol>,
+    /// Maximum time from the planned start of a request to the end of its response. Defaults to 10s.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<Duration>,
+    /// Maximum number of concurrent requests from one worker to one server. Further requests wait, and are dropped at their timeout.
+    /// Defaults to 1,000.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 100_000))]
+    pub max_in_flight: Option<u32>,
+    /// Time after which a connection is replaced, so that new pods of a Service get requests. Defaults to 30s.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connection_lifetime: Option<Duration>,
+}
+
+/// Version of HTTP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum Protocol {
+    /// HTTP/1.1, with one connection for each concurrent request.
+    Http1,
+    /// HTTP/2, with one connection for each worker and server.
+    Http2,
+}
+
+/// Request of the built-in generator.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct LoadRequest {
+    /// Name of the request. Checks read its results as `loads.LOAD.requests.NAME`.
+    #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    pub name: String,
+    /// URL with the scheme `http` or `https`. Workers run in the namespace of the run, so `http://shop/` reaches its Service `shop`.
+    #[schemars(length(min = 1, max = 2048))]
+    pub url: String,
+    /// Frequency of the request in relation to the others. Defaults to 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub weight: Option<u32>,
+    /// HTTP method: `GET` (default), `HEAD`, `POST`, `PUT`, `PATCH`, `DELETE` or `OPTIONS`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(regex(pattern = "^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$"))]
+    pub method: Option<String>,
+    /// Headers of this request. They replace those of all requests with the same name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    pub headers: Vec<RequestHeader>,
+    /// Body of the request. If it starts with `{` or `[`, the header `Content-Type` defaults to `application/json`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 65536))]
+    pub body: Option<String>,
+    /// Statuses with which the request succeeds. Defaults to all below 400. Redirects are not followed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(range(min = 100, max = 599)))]
+    pub expected_status: Vec<u16>,
+    /// String that the body of the response must contain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 4096))]
+    pub body_contains: Option<String>,
+}
+
+/// Value that changes with each request. Exactly one of `counter`, `random`, `values` and `uuid` is set.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+pub struct Variable {
+    /// Name of the variable.
+    #[schemars(length(min = 1, max = 63), regex(pattern = "^[A-Za-z_][A-Za-z0-9_]*$"))]
+    pub name: String,
+    /// First value of a counter over all requests and workers of the load.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counter: Option<i64>,
+    /// Range of random whole numbers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub random: Option<RandomRange>,
+    /// Strings of which each request gets a random one. They are escaped in a URL, and inserted as they are in a body.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 1000), inner(length(max = 32768)))]
+    pub values: Vec<String>,
+    /// Whether the value is a random UUID.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub uuid: bool,
+}
+
+/// Range of whole numbers.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+pub struct RandomRange {
+    /// Smallest number.
+    pub min: i64,
+    /// Largest number.
+    pub max: i64,
+}
+
+/// Script and the image that runs it. Exactly one of `script`, `scriptFrom` and `path` is set.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Script {
+    /// Image that has the program in its `PATH`.
+    #[schemars(length(min = 1, max = 1024))]
+    pub image: String,
+    /// Source code of the script. The operator evaluates no expressions in it; pass values in `env`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 131_072))]
+    pub script: Option<String>,
+    /// ConfigMap or Secret with the script. Its other keys are files in the same directory, which the script can import.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script_from: Option<ValueSource>,
+    /// Path of the script in the image.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 1024))]
+    pub path: Option<String>,
+    /// Further arguments for the program.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), inner(length(max = 4096)))]
+    pub args: Vec<String>,
+}
+
+/// Script for k6.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct K6Load {
+    /// Script and image.
+    #[serde(flatten)]
+    pub script: Script,
+    /// Metrics whose thresholds don't become checks, written as in the script.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), inner(length(max = 1024)))]
+    pub ignored_thresholds: Vec<String>,
+}
+
+/// Script for Locust.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct LocustLoad {
+    /// Script and image.
+    #[serde(flatten)]
+    pub script: Script,
+    /// Number of users of all workers together.
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub users: u32,
+    /// Number of users that start per second. Defaults to `users`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub spawn_rate: Option<u32>,
+    /// URL to which the paths of the script are relative. Defaults to the `host` in the script.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 2048))]
+    pub host: Option<String>,
+}

@@ -1,0 +1,239 @@
+//! Monitors, which run alongside the steps of a run, and their alert rules.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use kube::KubeSchema;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    selector,
+    step::{Header, HttpService, MAX_EXPRESSION_BYTES},
+};
+use crate::Duration;
+
+/// Maximum number of monitors per run.
+pub const MAX_MONITORS: u32 = 16;
+/// Maximum number of alert rules per monitor.
+pub const MAX_RULES: u32 = 8;
+/// Maximum number of `podUsage` monitors per run.
+pub const MAX_USAGE_MONITORS: usize = 4;
+
+/// Severity of an alert.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+pub enum Severity {
+    /// No action is needed.
+    Info,
+    /// A problem may need attention.
+    #[default]
+    Warning,
+    /// A problem needs attention.
+    Critical,
+}
+
+impl Severity {
+    /// All severities.
+    pub const ALL: [Self; 3] = [Self::Info, Self::Warning, Self::Critical];
+
+    /// Returns the name of the severity in statuses, records and metrics.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Info => "Info",
+            Self::Warning => "Warning",
+            Self::Critical => "Critical",
+        }
+    }
+}
+
+/// Effect of a firing alert on the run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+pub enum AlertPolicy {
+    /// The alert is recorded and doesn't affect the run.
+    #[default]
+    Record,
+    /// Each cycle during which the alert fires fails. Its steps are not stopped.
+    FailCycle,
+    /// The current cycle fails, and the run fails after it.
+    FailRun,
+    /// The steps are stopped, and the run is cleaned up and aborted.
+    Abort,
+}
+
+/// Rule that fires an alert.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct AlertRule {
+    /// Name of the alert, such as `QueueStuck`.
+    #[schemars(length(min = 1, max = 40), regex(pattern = "^[A-Za-z]([-A-Za-z0-9]*[A-Za-z0-9])?$"))]
+    pub name: String,
+    /// CEL condition under which the alert fires. It can read the sample as `value`, and the data of the monitor as `object` (`resource`),
+    /// `pod` (`podHealth`), `usage` (`podUsage`), `labels` (`promql`) or `response` (`http`).
+    #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
+    pub when: String,
+    /// Time for which `when` must be true before the alert fires. Defaults to 0s.
+    #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
+    pub hold: Option<Duration>,
+    /// Time for which the alert continues to fire after `when` has become false. Defaults to 0s.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep_firing_for: Option<Duration>,
+    /// Severity of the alert: `Info`, `Warning` (default) or `Critical`.
+    #[serde(default)]
+    pub severity: Severity,
+    /// Effect of the alert on the run. `Record` (default): none. `FailCycle`: each cycle during which the alert fires fails. `FailRun`: as
+    /// `FailCycle`, and the run fails after that cycle. `Abort`: the run is aborted immediately.
+    #[serde(default)]
+    pub policy: AlertPolicy,
+}
+
+/// Selection of objects of one kind.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ResourceMonitor {
+    /// API version of the objects, such as `apps/v1`.
+    #[schemars(length(min = 1, max = 317))]
+    pub api_version: String,
+    /// Kind of the objects, such as `StatefulSet`.
+    #[schemars(length(min = 1, max = 63))]
+    pub kind: String,
+    /// Name of a single object. If unset, `selector` applies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub name: Option<String>,
+    /// Namespace of the objects. Defaults to the namespace of the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub namespace: Option<String>,
+    /// Label selector for the objects. Defaults to all objects of the kind.
+    #[serde(default, skip_serializing_if = "selector::is_empty")]
+    #[schemars(schema_with = "selector::schema")]
+    pub selector: LabelSelector,
+}
+
+/// Monitor for the health of pods. Its default alerts are `OOMKilled`, `CrashLoop`, `Restarted` and `NotReady`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PodHealthMonitor {
+    /// Namespace of the pods. Defaults to the namespace of the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub namespace: Option<String>,
+    /// Label selector for the pods. Defaults to all pods.
+    #[serde(default, skip_serializing_if = "selector::is_empty")]
+    #[schemars(schema_with = "selector::schema")]
+    pub selector: LabelSelector,
+    /// Effect of the default alerts on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own
+    /// `alerts`.
+    #[serde(default)]
+    pub policy: AlertPolicy,
+}
+
+/// Monitor for the CPU, memory and disk usage and the restarts of pods.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PodUsageMonitor {
+    /// Namespace of the pods. Defaults to the namespace of the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub namespace: Option<String>,
+    /// Label selector for the pods. Defaults to all pods.
+    #[serde(default, skip_serializing_if = "selector::is_empty")]
+    #[schemars(schema_with = "selector::schema")]
+    pub selector: LabelSelector,
+}
+
+/// Monitor for the result of a Prometheus query.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PromqlMonitor {
+    /// Base URL of the Prometheus server, such as `http://prometheus.monitoring.svc:9090`. The operator sends the request, so the host name
+    /// of a Service must include its namespace.
+    #[schemars(length(min = 1, max = 2048))]
+    pub url: String,
+    /// Prometheus query that returns a vector or a scalar. Each time series of the result is evaluated separately.
+    #[schemars(length(min = 1, max = 4096))]
+    pub query: String,
+    /// HTTP headers of the request.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub headers: Vec<Header>,
+    /// PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 65536))]
+    pub ca_bundle: Option<String>,
+}
+
+/// Monitor for the response to an HTTP request. Its default alert is `Unavailable`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = ("has(self.url) != has(self.service)", "exactly one of url and service is required"))]
+pub struct HttpMonitor {
+    /// URL to which the operator sends a GET request. The host name of a Service must include its namespace, as in `http://shop.shop.svc`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 2048))]
+    pub url: Option<String>,
+    /// Service to which the API server of the monitor's `cluster` forwards a GET request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<HttpService>,
+    /// HTTP headers of the request.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub headers: Vec<Header>,
+    /// PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 65536))]
+    pub ca_bundle: Option<String>,
+}
+
+/// Check that runs alongside the steps, from the start to the end of the run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = (
+    "[has(self.resource), has(self.podHealth), has(self.podUsage), has(self.promql), has(self.http)].exists_one(it, it)",
+    "exactly one of resource, podHealth, podUsage, promql and http is required"
+))]
+#[x_kube(validation = (
+    "!has(self.cluster) || has(self.resource) || has(self.podHealth) || has(self.podUsage) || has(self.http) && has(self.http.service)",
+    "cluster requires resource, podHealth, podUsage or http.service"
+))]
+pub struct Monitor {
+    /// Name of the monitor.
+    #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    pub name: String,
+    /// Role or cluster that is monitored. Only for `resource`, `podHealth`, `podUsage` and `http.service`. Defaults to the operator's cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 40))]
+    pub cluster: Option<String>,
+    /// Interval between two samples, at least 1s. Defaults to 15s.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = ("duration(self.replace('d', 'h')) >= duration('1s')", "must be at least 1s"))]
+    pub interval: Option<Duration>,
+    /// Objects to monitor. Conditions read each object as `object`, which is null if an object with a `name` doesn't exist.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resource: Option<ResourceMonitor>,
+    /// Pods whose health is monitored. If `alerts` is unset, the alerts `OOMKilled`, `CrashLoop`, `Restarted` and, after 1m, `NotReady` can
+    /// fire.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod_health: Option<PodHealthMonitor>,
+    /// Pods whose CPU, memory and disk usage is monitored, without Prometheus.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod_usage: Option<PodUsageMonitor>,
+    /// Prometheus query whose result is monitored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub promql: Option<PromqlMonitor>,
+    /// HTTP request whose response is monitored. If `alerts` is unset, the alert `Unavailable` fires if there is no response, or if its
+    /// status is 400 or higher.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http: Option<HttpMonitor>,
+    /// CEL expression for the sample, which must be a number or a boolean. The default depends on the source: 1 for each object, the number
+    /// of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`), the value of a time series, or the response time in
+    /// milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
+    pub value: Option<String>,
+    /// Alert rules. If unset, `podHealth` and `http` have default rules.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_RULES))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub alerts: Vec<AlertRule>,
+}

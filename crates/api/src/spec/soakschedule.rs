@@ -1,0 +1,343 @@
+//! `SoakSchedule` resource, which creates runs at scheduled times.
+// Clippy reports the repeated attribute names of printer columns as duplicates.
+#![allow(clippy::duplicated_attributes)]
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, SecondsFormat, Utc};
+use kube::{CustomResource, KubeSchema, Resource, ResourceExt};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use crate::{
+    Condition, Duration, SoakRun,
+    checkpoint::RunPhase,
+    names::{label, reason},
+    status::condition::unobserved,
+};
+
+/// Maximum number of active runs that a schedule creates, and that its status lists.
+pub const MAX_ACTIVE: usize = 32;
+
+/// Policy for a scheduled time at which another run of the schedule is active.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ConcurrencyPolicy {
+    /// The new run starts immediately.
+    Allow,
+    /// The new run waits until the active run has finished. It is skipped after its starting deadline, or at the next scheduled time.
+    #[default]
+    Forbid,
+    /// The active run is aborted. The new run starts after the cleanup of the aborted one.
+    Replace,
+}
+
+/// Metadata of the runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RunMetadata {
+    /// Labels of the runs, by which `kubectl soak` can select them for comparisons.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
+    /// Annotations of the runs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<String, String>,
+}
+
+/// Template for the runs of a schedule.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+pub struct RunTemplate {
+    /// Labels and annotations of the runs.
+    #[serde(default)]
+    pub metadata: RunMetadata,
+    /// Spec of the runs, as in a `SoakRun`. `serviceAccountName` defaults to that of the schedule.
+    #[schemars(schema_with = "super::step::schema::object")]
+    pub spec: Value,
+}
+
+/// Specification of a schedule.
+#[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[kube(
+    group = "soak.dev",
+    version = "v1alpha1",
+    kind = "SoakSchedule",
+    namespaced,
+    shortname = "ss",
+    category = "soak",
+    status = "SoakScheduleStatus",
+    derive = "PartialEq",
+    doc = "SoakSchedule creates a SoakRun at each scheduled time, as a CronJob creates Jobs.",
+    validation = ("self.metadata.name.size() <= 50", "metadata.name must have at most 50 characters"),
+    printcolumn(name = "Schedule", type_ = "string", json_path = ".spec.schedule"),
+    printcolumn(name = "TimeZone", type_ = "string", json_path = ".spec.timeZone"),
+    printcolumn(name = "Suspend", type_ = "boolean", json_path = ".spec.suspend"),
+    printcolumn(name = "Active", type_ = "integer", json_path = ".status.activeCount"),
+    printcolumn(name = "Last Schedule", type_ = "date", json_path = ".status.lastScheduleTime"),
+    printcolumn(name = "Last Verdict", type_ = "string", json_path = ".status.lastRun.verdict"),
+    printcolumn(name = "Ready", type_ = "string", json_path = ".status.conditions[?(@.type=='Ready')].status"),
+    printcolumn(name = "Next", type_ = "string", json_path = ".status.nextScheduleTime", priority = 1),
+    printcolumn(
+        name = "Message",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type=='Ready')].message",
+        priority = 1
+    ),
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
+)]
+#[serde(rename_all = "camelCase")]
+pub struct SoakScheduleSpec {
+    /// Schedule in cron format: minute, hour, day of month, month and day of week, such as `0 22 * * *`. Alternatively, one of `@hourly`,
+    /// `@daily`, `@midnight`, `@weekly`, `@monthly` and `@yearly`.
+    #[schemars(length(min = 1, max = 256))]
+    #[x_kube(validation = (
+        r"self.matches('^\\s*(@[a-z]+|\\S+(\\s+\\S+){4})\\s*$')",
+        "must have five fields (minute, hour, day of month, month, day of week), or be @hourly, @daily, @weekly, @monthly or @yearly"
+    ))]
+    pub schedule: String,
+    /// IANA time zone of the schedule, such as `Europe/Berlin`. Defaults to `Etc/UTC`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64))]
+    pub time_zone: Option<String>,
+    /// Name of the service account whose permissions are used to create, abort and delete runs, in the namespace of the schedule. It needs
+    /// `create` and `delete` for `soakruns`, and with the policy `Replace` also `patch`.
+    #[schemars(length(min = 1, max = 253))]
+    pub service_account_name: String,
+    /// Policy for a scheduled time at which another run is active. `Allow`: both runs are active. `Forbid` (default): the new run waits for
+    /// the active one. `Replace`: the active run is aborted, and the new one starts after its cleanup.
+    #[serde(default)]
+    pub concurrency_policy: ConcurrencyPolicy,
+    /// Maximum delay of a run after its scheduled time, at least 10s. Later, the run is skipped. Defaults to the next scheduled time. If
+    /// several scheduled times were missed, only the latest run is created.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = ("duration(self.replace('d', 'h')) >= duration('10s')", "must be at least 10s"))]
+    pub starting_deadline: Option<Duration>,
+    /// Whether to suspend the schedule. Active runs continue, but no new runs are created.
+    #[serde(default)]
+    pub suspend: bool,
+    /// Number of successful runs to keep, from 0 to 200. Defaults to 3.
+    #[serde(default = "default_successful")]
+    #[schemars(range(max = 200))]
+    pub successful_runs_history_limit: u32,
+    /// Number of failed, inconclusive and aborted runs to keep, from 0 to 200. Defaults to 5.
+    #[serde(default = "default_failed")]
+    #[schemars(range(max = 200))]
+    pub failed_runs_history_limit: u32,
+    /// Template for the runs.
+    pub run_template: RunTemplate,
+}
+
+const fn default_successful() -> u32 {
+    3
+}
+
+const fn default_failed() -> u32 {
+    5
+}
+
+/// Run that has not finished.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ActiveRun {
+    /// Name of the run.
+    pub name: String,
+    /// UID of the run.
+    pub uid: String,
+    /// Scheduled time of the run. Unset if a user created the run with `kubectl soak trigger`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scheduled_at: Option<DateTime<Utc>>,
+}
+
+/// Run that the operator is about to create.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PendingRun {
+    /// Name of the run.
+    pub name: String,
+    /// Scheduled time of the run.
+    pub scheduled_at: DateTime<Utc>,
+}
+
+/// Run that has finished.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FinishedRun {
+    /// Name of the run.
+    pub name: String,
+    /// Final phase of the run: `Succeeded`, `Failed`, `Inconclusive` or `Aborted`.
+    pub verdict: RunPhase,
+    /// Time at which the run finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finished_at: Option<DateTime<Utc>>,
+}
+
+/// Status of a schedule.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SoakScheduleStatus {
+    /// Generation of the spec that the status describes, or -1 if the schedule was not reconciled yet.
+    #[serde(default = "unobserved")]
+    pub observed_generation: i64,
+    /// Condition `Ready`, which is false if the next run can't be created or would fail immediately. The operator
+    /// validates the run when the schedule changes, but not when its `SoakTemplate` changes.
+    #[schemars(length(max = 4), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
+    pub conditions: Vec<Condition>,
+    /// Active runs. At most 32 are listed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_ACTIVE))]
+    pub active: Vec<ActiveRun>,
+    /// Number of active runs.
+    pub active_count: u32,
+    /// Run that the operator is about to create.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pending_run: Option<PendingRun>,
+    /// Scheduled time of the latest run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_schedule_time: Option<DateTime<Utc>>,
+    /// Time at which the latest successful run finished.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_successful_time: Option<DateTime<Utc>>,
+    /// Next scheduled time, or the earliest one that is due and has no run yet. Unset while the schedule is suspended or invalid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next_schedule_time: Option<DateTime<Utc>>,
+    /// Run that finished last.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_run: Option<FinishedRun>,
+    /// Number of consecutive runs that did not succeed. Runs that the policy `Replace` aborted don't count.
+    pub consecutive_failures: u32,
+    /// Time up to which all scheduled times are processed. Their runs were created or skipped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_processed_time: Option<DateTime<Utc>>,
+    /// Schedule and time zone to which `lastProcessedTime` refers.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    #[schemars(length(max = 512))]
+    pub observed_schedule: String,
+    /// Latest generation whose run template the API server has accepted. Defaults to -1.
+    #[serde(default = "unobserved")]
+    pub validated_generation: i64,
+}
+
+impl Default for SoakScheduleStatus {
+    fn default() -> Self {
+        Self {
+            observed_generation: unobserved(),
+            conditions: Vec::new(),
+            active: Vec::new(),
+            active_count: 0,
+            pending_run: None,
+            last_schedule_time: None,
+            last_successful_time: None,
+            next_schedule_time: None,
+            last_run: None,
+            consecutive_failures: 0,
+            last_processed_time: None,
+            observed_schedule: String::new(),
+            validated_generation: unobserved(),
+        }
+    }
+}
+
+impl SoakSchedule {
+    /// Returns the name of the run for a scheduled time. It depends only on that time, so that a crash can't create a second run.
+    pub fn run_name(&self, scheduled_at: DateTime<Utc>) -> String {
+        format!("{}-{}", self.name_any(), scheduled_at.format("%Y%m%d%H%M"))
+    }
+
+    /// Returns whether only a scheduled run may have that name.
+    pub fn is_reserved(&self, run: &str) -> bool {
+        let time = run.strip_prefix(&self.name_any()).and_then(|rest| rest.strip_prefix('-'));
+        time.is_some_and(|time| time.len() == 12 && time.bytes().all(|byte| byte.is_ascii_digit()))
+    }
+
+    /// Returns the manifest of a run. `scheduled_at` is `None` if a user triggers the run.
+    ///
+    /// The owner reference has no `blockOwnerDeletion`, because it would require the permission to set finalizers on the schedule.
+    pub fn run(&self, name: &str, scheduled_at: Option<DateTime<Utc>>) -> Value {
+        let RunTemplate { metadata: RunMetadata { labels, annotations }, spec } = &self.spec.run_template;
+        let (mut labels, mut annotations) = (labels.clone(), annotations.clone());
+        labels.insert(label::SCHEDULE.into(), self.name_any());
+        if let Some(at) = scheduled_at {
+            annotations.insert(label::SCHEDULED_AT.into(), at.to_rfc3339_opts(SecondsFormat::Secs, true));
+            let requester = format!("{}/{}", Self::plural(&()), self.name_any());
+            annotations.entry(label::REQUESTED_BY.into()).or_insert(requester);
+        }
+        let mut spec = spec.as_object().cloned().unwrap_or_else(Map::new);
+        spec.entry("serviceAccountName").or_insert_with(|| self.spec.service_account_name.clone().into());
+        json!({
+            "apiVersion": SoakRun::api_version(&()),
+            "kind": SoakRun::kind(&()),
+            "metadata": {
+                "name": name,
+                "namespace": self.namespace(),
+                "labels": labels,
+                "annotations": annotations,
+                "ownerReferences": [{
+                    "apiVersion": Self::api_version(&()),
+                    "kind": Self::kind(&()),
+                    "name": self.name_any(),
+                    "uid": self.uid(),
+                    "controller": true,
+                }],
+            },
+            "spec": spec,
+        })
+    }
+}
+
+/// Group of a schedule's finished runs. Each group has its own limit, so that other runs don't displace the baseline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum History {
+    /// Runs that have succeeded, or have started or joined a baseline.
+    Successful,
+    /// Successful dry runs. They have measured nothing.
+    DryRuns,
+    /// All other runs.
+    Failed,
+}
+
+impl History {
+    /// Returns the group of a run with this run phase, reason and `status.joinsBaseline`.
+    pub fn of(phase: RunPhase, reason: &str, joins_baseline: bool) -> Self {
+        match (phase, reason) {
+            (RunPhase::Inconclusive, _) if joins_baseline => Self::Successful,
+            (RunPhase::Succeeded, reason::DRY_RUN_SUCCEEDED) => Self::DryRuns,
+            (RunPhase::Succeeded, _) | (RunPhase::Inconclusive, reason::NO_BASELINE) => Self::Successful,
+            _ => Self::Failed,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn run_has_fields_of_template_and_reference_to_schedule() {
+        let schedule: SoakSchedule = serde_json::from_value(json!({
+            "apiVersion": "soak.dev/v1alpha1", "kind": "SoakSchedule",
+            "metadata": {"name": "nightly", "namespace": "n", "uid": "u"},
+            "spec": {
+                "schedule": "@daily", "serviceAccountName": "scheduler",
+                "runTemplate": {"metadata": {"labels": {"suite": "restart"}}, "spec": {"cycles": 3, "setup": []}},
+            },
+        }))
+        .unwrap();
+        let scheduled_at = DateTime::from_timestamp(1_795_658_400, 0).unwrap();
+        let name = schedule.run_name(scheduled_at);
+        assert_eq!(name, "nightly-202611260200");
+        assert!(
+            schedule.is_reserved(&name) && !schedule.is_reserved("nightly-2026") && !schedule.is_reserved("weekly")
+        );
+        let run = schedule.run(&name, Some(scheduled_at));
+        assert_eq!(run["metadata"]["labels"], json!({"suite": "restart", "soak.dev/schedule": "nightly"}));
+        assert_eq!(run["metadata"]["annotations"]["soak.dev/scheduled-at"], "2026-11-26T02:00:00Z");
+        assert_eq!(run["metadata"]["annotations"]["soak.dev/requested-by"], "soakschedules/nightly");
+        assert_eq!(run["metadata"]["ownerReferences"][0]["uid"], "u");
+        assert_eq!(run["metadata"]["ownerReferences"][0].get("blockOwnerDeletion"), None);
+        assert_eq!(run["spec"], json!({"cycles": 3, "setup": [], "serviceAccountName": "scheduler"}));
+        assert_eq!(schedule.spec.failed_runs_history_limit, 5);
+        let longest = SoakSchedule {
+            metadata: kube::api::ObjectMeta { name: Some("n".repeat(50)), ..Default::default() },
+            ..schedule
+        };
+        assert!(longest.run_name(scheduled_at).len() <= 63, "the name is also the value of a label");
+    }
+}

@@ -1,0 +1,391 @@
+//! Status of a `FailureInjection`. It contains the journal, which is stored before the fault is injected and has all data that is needed to
+//! revert the fault.
+
+use chrono::{DateTime, Utc};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::{Condition, status::condition::unobserved};
+
+/// Maximum number of objects that one injection can affect.
+pub const MAX_TARGETS: usize = 64;
+
+/// Phase of an injection.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub enum InjectionPhase {
+    /// The injection waits for its start time, or searches for its targets.
+    #[default]
+    Pending,
+    /// The journal is stored, and the fault is being injected.
+    Injecting,
+    /// The fault is active.
+    Injected,
+    /// The fault is being reverted.
+    Reverting,
+    /// The fault is reverted, but the system has not recovered yet.
+    Recovering,
+    /// The fault is reverted, and the system has recovered.
+    Recovered,
+    /// The fault could not be injected or reverted, or the system did not recover in time.
+    Failed,
+    /// No fault was injected, because of a dry run, an abort or a missing target.
+    Skipped,
+}
+
+impl InjectionPhase {
+    /// All phases.
+    pub const ALL: [Self; 8] = [
+        Self::Pending,
+        Self::Injecting,
+        Self::Injected,
+        Self::Reverting,
+        Self::Recovering,
+        Self::Recovered,
+        Self::Failed,
+        Self::Skipped,
+    ];
+
+    /// Returns whether the injection has finished. A finished injection doesn't change anymore.
+    pub const fn is_final(self) -> bool {
+        matches!(self, Self::Recovered | Self::Failed | Self::Skipped)
+    }
+
+    /// Returns whether the fault may exist.
+    pub const fn is_active(self) -> bool {
+        matches!(self, Self::Injecting | Self::Injected | Self::Reverting)
+    }
+
+    /// Returns whether the phase can change to `next`.
+    pub const fn may_become(self, next: Self) -> bool {
+        match self {
+            Self::Pending => matches!(next, Self::Injecting | Self::Failed | Self::Skipped),
+            // If another injection was the first to claim a field, this one waits again. It has not changed anything yet.
+            Self::Injecting => matches!(next, Self::Injected | Self::Reverting | Self::Pending),
+            Self::Injected => matches!(next, Self::Reverting),
+            Self::Reverting => matches!(next, Self::Recovering | Self::Recovered | Self::Failed),
+            Self::Recovering => matches!(next, Self::Recovered | Self::Failed),
+            Self::Recovered | Self::Failed | Self::Skipped => false,
+        }
+    }
+
+    /// Returns the name of the phase in the status.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Pending => "Pending",
+            Self::Injecting => "Injecting",
+            Self::Injected => "Injected",
+            Self::Reverting => "Reverting",
+            Self::Recovering => "Recovering",
+            Self::Recovered => "Recovered",
+            Self::Failed => "Failed",
+            Self::Skipped => "Skipped",
+        }
+    }
+}
+
+/// Reference to an object with a certain UID.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ObjectRef {
+    /// API version of the object.
+    #[serde(default)]
+    pub api_version: String,
+    /// Kind of the object.
+    #[serde(default)]
+    pub kind: String,
+    /// Namespace of the object. Empty for cluster-scoped objects.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub namespace: String,
+    /// Name of the object.
+    #[serde(default)]
+    pub name: String,
+    /// UID of the object. Empty if the object has no UID or doesn't exist yet.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub uid: String,
+}
+
+impl ObjectRef {
+    /// Returns the kind, namespace and name for messages, such as `Pod db/etcd-0`.
+    pub fn title(&self) -> String {
+        let Self { api_version: _, kind, namespace, name, uid: _ } = self;
+        if namespace.is_empty() { format!("{kind} {name}") } else { format!("{kind} {namespace}/{name}") }
+    }
+}
+
+/// Field that a fault changes. If the field has the value of the fault already, `before` and `after` are equal.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FieldChange {
+    /// JSON pointer (RFC 6901) to the field.
+    pub path: String,
+    /// Value before the fault. Unset if the field did not exist.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before: Option<Value>,
+    /// Value during the fault. Unset if the fault removes the field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after: Option<Value>,
+    /// Number of other list items in which this field had the value of the fault before the injection. Unset for zero.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub similar_items: Option<std::num::NonZeroUsize>,
+}
+
+impl FieldChange {
+    /// Creates the change of a field from its values before and during the fault. Null counts as a missing field, because the API
+    /// server returns it for some empty lists, and the status can't store it.
+    pub fn new(path: String, before: Option<Value>, after: Option<Value>) -> Self {
+        let [before, after] = [before, after].map(|value| value.filter(|value| !value.is_null()));
+        Self { path, before, after, similar_items: None }
+    }
+}
+
+/// Object that a fault creates. Until its UID is known, a label with the UID of the injection identifies it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FaultObject {
+    /// Reference to the object. The UID is set after the object was created.
+    pub object: ObjectRef,
+    /// Complete manifest of the object.
+    pub manifest: Value,
+}
+
+/// Toxic of a Toxiproxy server, or a proxy that is disabled.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ToxicRef {
+    /// URL of the server's API.
+    pub url: String,
+    /// Name of the proxy.
+    pub proxy: String,
+    /// Toxic in the format of the server's API. Unset if the proxy is disabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub toxic: Option<Value>,
+}
+
+/// Task of a helper pod on a node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct HelperTask {
+    /// Namespace and name of the helper pod.
+    pub pod: ObjectRef,
+    /// Name of the node.
+    pub node: String,
+    /// ID of the container that the task affects, in the format of the pod status, such as `containerd://…`.
+    pub container_id: String,
+    /// Command-line arguments that select the action of the helper.
+    pub arguments: Vec<String>,
+    /// Whether the task has nothing to revert.
+    #[serde(default)]
+    pub one_shot: bool,
+}
+
+/// Action that reverts a fault on a target.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "PascalCase", rename_all_fields = "camelCase")]
+pub enum RevertAction {
+    /// There is nothing to revert. The controller of a deleted target creates a new object.
+    #[default]
+    Nothing,
+    /// Restore the previous values of fields.
+    Fields {
+        /// Subresource with the fields. Empty for the object itself.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        subresource: String,
+        /// Fields to restore.
+        fields: Vec<FieldChange>,
+        /// Entries of `metadata.managedFields`, each with the fields that its manager loses through the fault.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        managers: Vec<Value>,
+    },
+    /// Create the deleted target again.
+    Restore {
+        /// Manifest of the target, with its field managers, but without the other fields that the API server sets.
+        manifest: Value,
+    },
+    /// Delete an object that the fault has created.
+    Created(FaultObject),
+    /// Remove a toxic, or enable a proxy.
+    Toxic(ToxicRef),
+    /// Let the helper on the node revert its changes.
+    Helper(HelperTask),
+}
+
+impl RevertAction {
+    /// Returns whether the fault lasts until it is reverted. A killed pod or a single signal has nothing to revert.
+    pub const fn lasts(&self) -> bool {
+        !matches!(self, Self::Nothing | Self::Helper(HelperTask { one_shot: true, .. }))
+    }
+}
+
+/// State of a fault on a target.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+pub enum EntryState {
+    /// The journal is stored. The fault may or may not exist.
+    #[default]
+    Planned,
+    /// The fault was observed.
+    Injected,
+    /// The fault was reverted, and the operator has verified this.
+    Reverted,
+    /// Another client has changed the target since the injection. Its changes were kept.
+    Superseded,
+    /// The target was deleted, or replaced by an object with the same name.
+    TargetDeleted,
+    /// The fault was never injected.
+    NotInjected,
+    /// The fault remains, because its cluster can no longer be reached.
+    LeftBehind,
+}
+
+impl EntryState {
+    /// Returns whether the operator has finished its work on the target.
+    pub const fn is_final(self) -> bool {
+        matches!(self, Self::Reverted | Self::Superseded | Self::TargetDeleted | Self::NotInjected | Self::LeftBehind)
+    }
+}
+
+/// Target of a fault, with the data that is needed to revert the fault.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct JournalEntry {
+    /// Object that the fault affects.
+    pub target: ObjectRef,
+    /// Action that reverts the fault.
+    #[schemars(schema_with = "anything")]
+    pub revert: RevertAction,
+    /// State of the fault on the target. In the states `Planned`, `Injected` and `LeftBehind`, the fault may exist.
+    #[serde(default)]
+    pub state: EntryState,
+    /// Time at which the fault was first observed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub injected_at: Option<DateTime<Utc>>,
+    /// Time at which the operator has verified that the fault no longer exists. For a helper on a node, time at which the helper exited.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reverted_at: Option<DateTime<Utc>>,
+    /// Latest observation of the target.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub message: String,
+    /// Whether the operator must check that the fault still exists before it reverts the fault.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_check: bool,
+}
+
+fn anything(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({"type": "object", "x-kubernetes-preserve-unknown-fields": true})
+}
+
+/// Status of an injection.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+// The operator always writes the whole status. Without this, the API server tracks the owner of each field, which takes a fifth of the time of a write.
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+pub struct FailureInjectionStatus {
+    /// Generation of the spec that the status describes, or -1 if the injection was not reconciled yet.
+    #[serde(default = "unobserved")]
+    pub observed_generation: i64,
+    /// Phase of the injection. `Recovered`, `Failed` and `Skipped` are final.
+    #[serde(default)]
+    pub phase: InjectionPhase,
+    /// Machine-readable reason for the phase, in CamelCase.
+    #[serde(default)]
+    pub reason: String,
+    /// Current activity, or why the injection has ended.
+    #[serde(default)]
+    pub message: String,
+    /// Conditions `Ready`, `Injected` and `Recovered`, and `Stalled` if the fault could not be reverted for some time.
+    #[serde(default)]
+    #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
+    pub conditions: Vec<Condition>,
+    /// Kind of the fault, with the name of the selected alternative if there is one, such as `scale (velero-down)`.
+    #[serde(default)]
+    pub fault: String,
+    /// Summary of the affected objects, such as `Pod db/etcd-0 and 2 more`.
+    #[serde(default)]
+    pub target_summary: String,
+    /// Objects that the fault affects. They are listed before anything is changed, also in a dry run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub preview: Vec<ObjectRef>,
+    /// Number of objects that match `spec.target`, of which `count` or `percent` selects some.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub matched_targets: Option<u32>,
+    /// Affected objects, with the data that is needed to revert the fault. The journal is stored before the fault is injected.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub journal: Vec<JournalEntry>,
+    /// ID of the cluster, which contains the UID of its namespace `kube-system` and a digest of its URL and certificate authority.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cluster: String,
+    /// Time at which the operator first reconciled the injection.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queued_at: Option<DateTime<Utc>>,
+    /// Time at which the journal was stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub journaled_at: Option<DateTime<Utc>>,
+    /// Time at which the fault was active on all targets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub injected_at: Option<DateTime<Utc>>,
+    /// Time at which the operator starts to revert the fault, unless it ends earlier.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deadline: Option<DateTime<Utc>>,
+    /// Time at which the operator started to revert the fault.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revert_started_at: Option<DateTime<Utc>>,
+    /// Time at which the fault was reverted on all targets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reverted_at: Option<DateTime<Utc>>,
+    /// Time at which the condition in `spec.effect` was first true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effect_observed_at: Option<DateTime<Utc>>,
+    /// Time at which the system had recovered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovered_at: Option<DateTime<Utc>>,
+    /// Time at which the injection finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finished_at: Option<DateTime<Utc>>,
+    /// Time between the start of the fault and the recovery, in seconds. Unset if the injection ended early.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_to_recover_seconds: Option<f64>,
+    /// Time between the start of the fault and the recovery, such as `3.2s`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub time_to_recover: String,
+    /// Whether downtime or failed requests of the operator may have delayed the injection.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub had_outage: bool,
+    /// Machine-readable reason why the fault was reverted before the end of its duration, such as `Aborted`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub termination_reason: String,
+    /// Error that caused the injection to fail. If the injection was aborted before it started, the error that blocked its start.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub failure_message: String,
+}
+
+impl Default for FailureInjectionStatus {
+    fn default() -> Self {
+        Self {
+            observed_generation: unobserved(),
+            phase: InjectionPhase::default(),
+            reason: String::new(),
+            message: String::new(),
+            conditions: Vec::new(),
+            fault: String::new(),
+            target_summary: String::new(),
+            preview: Vec::new(),
+            matched_targets: None,
+            journal: Vec::new(),
+            cluster: String::new(),
+            queued_at: None,
+            journaled_at: None,
+            injected_at: None,
+            deadline: None,
+            revert_started_at: None,
+            reverted_at: None,
+            effect_observed_at: None,
+            recovered_at: None,
+            finished_at: None,
+            time_to_recover_seconds: None,
+            time_to_recover: String::new(),
+            had_outage: false,
+            termination_reason: String::new(),
+            failure_message: String::new(),
+        }
+    }
+}

@@ -1,0 +1,560 @@
+//! The status as the API server stores it: fields for users and tools, and the checkpoint of the engine.
+//!
+//! [`RunState`] is the complete state of a run. Serializing it writes the readable fields and one string with everything, so each
+//! write of the status stores both. Only that string is read back.
+
+use std::{
+    collections::BTreeMap,
+    io::{BufWriter, Read},
+};
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use chrono::{DateTime, Utc};
+use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::Error as _};
+
+use crate::{
+    Condition,
+    checkpoint::{
+        AlertState, CheckStatus, ClusterStatus, CycleCounts, LoadStatus, PhaseStatus, RunPhase, RunState, StepStatus,
+        is_zero,
+    },
+    spec::monitor::Severity,
+    status::condition::unobserved,
+};
+use soak_analysis::load::Tally;
+
+/// Version of the checkpoint that this release writes. Increase it if an older release can't continue from a new checkpoint.
+const VERSION: u32 = 1;
+/// Maximum length of a checkpoint in bytes.
+const MAX_BYTES: usize = 512 * 1024;
+/// Maximum size of the decompressed state in bytes.
+const MAX_STATE_BYTES: u64 = 8 << 20;
+/// Maximum number of running steps in the readable part.
+const MAX_RUNNING_STEPS: usize = 16;
+/// Maximum number of firing alerts in the readable part.
+const MAX_FIRING_ALERTS: usize = 8;
+
+/// Reason why the state of a run can't be restored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CheckpointError {
+    /// A newer version of the operator has written the checkpoint, which is kept as it is.
+    Newer(String),
+    /// The checkpoint is missing or damaged.
+    Unreadable,
+}
+
+/// Status of a run.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+// The operator always writes the whole status. Without this, the API server tracks the owner of each field, which takes a fifth of the time of a write.
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+struct StoredStatus {
+    /// Generation of the spec that the status describes, or -1 if the run was not reconciled yet.
+    #[serde(default = "unobserved")]
+    observed_generation: i64,
+    /// Phase of the run. `Succeeded`, `Failed`, `Inconclusive` and `Aborted` are final.
+    #[serde(default)]
+    phase: RunPhase,
+    /// Machine-readable reason for the phase, in CamelCase.
+    #[serde(default)]
+    reason: String,
+    /// Current activity, or why the run has ended.
+    #[serde(default)]
+    message: String,
+    /// Conditions `Succeeded`, `Completed`, `Reconciling`, `Stalled`, `Alerting` and `RecordsStored`.
+    #[serde(default)]
+    #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
+    conditions: Vec<Condition>,
+    /// Number of the run attempt. Each rerun increases it.
+    #[serde(default)]
+    attempt: u32,
+    /// Value of `spec.rerunToken` when the run attempt started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    rerun_token: Option<String>,
+    /// Time at which the run attempt started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    started_at: Option<DateTime<Utc>>,
+    /// Time at which the run attempt finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    finished_at: Option<DateTime<Utc>>,
+    /// Number of completed cycles and of all cycles, such as `12/20`.
+    #[serde(default)]
+    progress: String,
+    /// Current cycle, phase and step, such as `13 activation/restore`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    current_step: String,
+    /// Steps that are running. At most 16 are listed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    running_steps: Vec<RunningStep>,
+    /// Time at which the next cycle starts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    next_cycle_at: Option<DateTime<Utc>>,
+    /// Number of cycles by outcome.
+    #[serde(default)]
+    cycles: CycleCounts,
+    /// Share of successful cycles with its confidence interval, such as `0.950 (0.764-0.991)`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    success_rate: String,
+    /// Results of `spec.criteria.checks` and `spec.criteria.coverage`. They are updated after each cycle.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    checks: Vec<CheckStatus>,
+    /// Whether the run is inconclusive, but later runs with `baseline.lastRuns` use it, because its changes are within their thresholds.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    joins_baseline: bool,
+    /// Current cluster of each role.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    roles: BTreeMap<String, String>,
+    /// Number of times that the roles have swapped.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    role_swaps: u32,
+    /// Clusters of the run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
+    clusters: Vec<ClusterHealth>,
+    /// Alerts of monitors.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    alerts: Option<FiringAlerts>,
+    /// Loads that have started. They are updated every five seconds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    loads: Vec<LoadProgress>,
+    /// Records of cycles.
+    #[serde(default, skip_serializing_if = "RecordCounts::is_empty")]
+    records: RecordCounts,
+    /// Internal state of the operator, compressed. `kubectl soak debug checkpoint` prints it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[schemars(length(max = MAX_BYTES))]
+    checkpoint: String,
+}
+
+/// A step that is running.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct RunningStep {
+    /// Phase and name of the step.
+    name: String,
+    /// Number of the step attempt.
+    attempt: u32,
+    /// Time at which the step attempt started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    started_at: Option<DateTime<Utc>>,
+    /// Name of the pod that executes the step.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pod: Option<String>,
+    /// Latest observation of the step, such as a condition that is not met yet.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    message: String,
+}
+
+/// Connection to a cluster.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct ClusterHealth {
+    /// Name of the cluster in the spec.
+    name: String,
+    /// Whether the API server accepts the credentials.
+    reachable: bool,
+    /// Machine-readable reason, in CamelCase.
+    reason: String,
+    /// Why the cluster can't be reached.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    message: String,
+    /// Version of the API server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    version: Option<String>,
+}
+
+/// Alerts that are firing.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct FiringAlerts {
+    /// Number of alerts that are firing, and of all that have fired, such as `1 firing, 4 in total`.
+    #[serde(default)]
+    summary: String,
+    /// Alerts that are firing. At most 8 are listed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    items: Vec<FiringAlert>,
+}
+
+/// An alert that is firing.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct FiringAlert {
+    /// Name of the monitor.
+    monitor: String,
+    /// Name of the alert rule.
+    alert: String,
+    /// Object, pod or time series that the alert is about.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    subject: String,
+    /// Severity of the alert.
+    severity: Severity,
+    /// Time since which the alert fires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    fired_at: Option<DateTime<Utc>>,
+    /// Observation that made the alert fire.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    cause: String,
+}
+
+/// Progress of a load.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+struct LoadProgress {
+    /// Name of the load or of its step.
+    name: String,
+    /// Number of workers that send requests.
+    workers: usize,
+    /// Number of requests so far, including failed ones.
+    requests: u64,
+    /// Number of failed requests so far.
+    failures: u64,
+    /// Rate, share of failed requests and 99th percentile of the last ten seconds. Unset while no worker sends requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    current: Option<String>,
+}
+
+impl From<&LoadStatus> for LoadProgress {
+    fn from(load: &LoadStatus) -> Self {
+        // The API server refuses integers of more than 63 bits.
+        let sum = |count: fn(&Tally) -> u64| {
+            load.totals.requests.values().map(count).fold(0, u64::saturating_add).min(i64::MAX.unsigned_abs())
+        };
+        Self {
+            name: load.name.clone(),
+            workers: load.active_workers(),
+            requests: sum(|tally| tally.requests),
+            failures: sum(|tally| tally.failures),
+            current: load.describe_recent(),
+        }
+    }
+}
+
+/// Number of records.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct RecordCounts {
+    /// Number of records that are not in the object store yet.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pending_upload: u32,
+}
+
+impl RecordCounts {
+    const fn is_empty(&self) -> bool {
+        self.pending_upload == 0
+    }
+}
+
+impl Serialize for RunState {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        StoredStatus::of(self).map_err(S::Error::custom)?.serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for RunState {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        StoredStatus::deserialize(deserializer).map(StoredStatus::restore)
+    }
+}
+
+impl JsonSchema for RunState {
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "RunState".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        StoredStatus::json_schema(generator)
+    }
+}
+
+impl RunState {
+    /// Returns the complete state as JSON, for debugging.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the state can't be represented as JSON.
+    pub fn state(&self) -> serde_json::Result<serde_json::Value> {
+        Self::serialize(self, serde_json::value::Serializer)
+    }
+}
+
+impl StoredStatus {
+    fn of(status: &RunState) -> serde_json::Result<Self> {
+        let checkpoint = match &status.checkpoint_error {
+            Some(CheckpointError::Newer(text)) => text.clone(),
+            _ if status.attempt == 0 => String::new(),
+            _ => write(status)?,
+        };
+        let RunState { phase, reason, message, conditions, attempt, rerun_token: rerun, cycles, roles, .. } = status;
+        Ok(Self {
+            observed_generation: status.observed_generation,
+            phase: *phase,
+            reason: reason.clone(),
+            message: message.clone(),
+            conditions: conditions.clone(),
+            attempt: *attempt,
+            rerun_token: rerun.clone(),
+            started_at: status.started_at,
+            finished_at: status.finished_at,
+            progress: status.progress.clone(),
+            current_step: status.current_step.clone(),
+            running_steps: running_steps(status),
+            next_cycle_at: status.next_cycle_at,
+            cycles: cycles.clone(),
+            success_rate: status.success_rate.clone(),
+            checks: status.check_results().iter().map(|result| result.status.clone()).collect(),
+            joins_baseline: status.joins_baseline(),
+            roles: roles.clone(),
+            role_swaps: status.role_swaps,
+            clusters: status.clusters.iter().map(ClusterHealth::of).collect(),
+            alerts: firing_alerts(status),
+            loads: status.loads.iter().map(Into::into).collect(),
+            records: RecordCounts {
+                pending_upload: u32::try_from(status.records.pending_upload.len()).unwrap_or(u32::MAX),
+            },
+            checkpoint,
+        })
+    }
+
+    /// Returns the state from the checkpoint. Without a valid checkpoint, it contains only the readable part.
+    fn restore(self) -> RunState {
+        let error = match read(&self.checkpoint) {
+            Ok(status) => return status,
+            Err(error) => error,
+        };
+        let Self { phase, reason, message, conditions, attempt, rerun_token: rerun, cycles, roles, .. } = self;
+        RunState {
+            observed_generation: self.observed_generation,
+            phase,
+            reason,
+            message,
+            conditions,
+            attempt,
+            rerun_token: rerun,
+            started_at: self.started_at,
+            finished_at: self.finished_at,
+            progress: self.progress,
+            cycles,
+            roles,
+            checkpoint_error: (attempt > 0).then_some(error),
+            ..RunState::default()
+        }
+    }
+}
+
+fn running_steps(status: &RunState) -> Vec<RunningStep> {
+    let phase = status.current_section.as_ref().and_then(|section| section.phases.last());
+    let running = |phase: &PhaseStatus, step: &StepStatus| RunningStep {
+        name: format!("{}/{}", phase.name, step.name),
+        attempt: step.attempt,
+        started_at: step.started_at,
+        pod: step.pod.clone(),
+        message: step.message.clone(),
+    };
+    let steps = phase.into_iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
+    steps
+        .filter(|(_, step)| step.state.is_live())
+        .take(MAX_RUNNING_STEPS)
+        .map(|(phase, step)| running(phase, step))
+        .collect()
+}
+
+fn firing_alerts(status: &RunState) -> Option<FiringAlerts> {
+    let alerts = status.alerts.as_ref()?;
+    let firing = alerts.items.iter().filter(|alert| alert.state == AlertState::Firing);
+    let items = firing.take(MAX_FIRING_ALERTS).map(|alert| FiringAlert {
+        monitor: alert.monitor.clone(),
+        alert: alert.alert.clone(),
+        subject: alert.subject.clone(),
+        severity: alert.severity,
+        fired_at: alert.fired_at,
+        cause: alert.cause.clone(),
+    });
+    Some(FiringAlerts { summary: alerts.summary.clone(), items: items.collect() })
+}
+
+impl ClusterHealth {
+    fn of(cluster: &ClusterStatus) -> Self {
+        Self {
+            name: cluster.name.clone(),
+            reachable: cluster.reachable,
+            reason: cluster.reason.clone(),
+            message: cluster.message.clone(),
+            version: cluster.version.clone(),
+        }
+    }
+}
+
+/// Returns the checkpoint of a state. If it is too long, provisional samples, messages of earlier attempts, and details of failed
+/// pods and of loads are omitted.
+fn write(status: &RunState) -> serde_json::Result<String> {
+    let text = encode(status)?;
+    if text.len() <= MAX_BYTES {
+        return Ok(text);
+    }
+    let mut short = status.clone();
+    short.checks.iter_mut().for_each(|checks| checks.provisional_samples.clear());
+    let phases = short.current_section.iter_mut().flat_map(|section| &mut section.phases);
+    for step in phases.flat_map(|phase| &mut phase.steps) {
+        step.previous_attempts.iter_mut().for_each(|past| past.message.clear());
+        if let Some(pods) = &mut step.failed_pods {
+            let last =
+                pods.failures.pop().map(|last| crate::checkpoint::PreviousAttempt { message: String::new(), ..last });
+            **pods = crate::checkpoint::FailedPods {
+                failures: last.into_iter().collect(),
+                ..crate::checkpoint::FailedPods::default()
+            };
+        }
+    }
+    let text = encode(&short)?;
+    if text.len() <= MAX_BYTES {
+        return Ok(text);
+    }
+    short.loads.iter_mut().for_each(LoadStatus::drop_details);
+    short
+        .current_section
+        .iter_mut()
+        .flat_map(|section| section.loads.iter_mut().flatten())
+        .for_each(|it| it.by_name.clear());
+    encode(&short)
+}
+
+fn encode(status: &RunState) -> serde_json::Result<String> {
+    // Each write to the encoder is expensive, and the serializer writes a few bytes at a time.
+    let mut buffer = BufWriter::new(DeflateEncoder::new(Vec::new(), Compression::fast()));
+    RunState::serialize(status, &mut serde_json::Serializer::new(&mut buffer))?;
+    let encoder = buffer.into_inner().map_err(|error| serde_json::Error::io(error.into_error()))?;
+    let bytes = encoder.finish().map_err(serde_json::Error::io)?;
+    let mut text = format!("{VERSION}:");
+    STANDARD.encode_string(bytes, &mut text);
+    Ok(text)
+}
+
+fn read(checkpoint: &str) -> Result<RunState, CheckpointError> {
+    let (version, state) = checkpoint.split_once(':').ok_or(CheckpointError::Unreadable)?;
+    if version.parse::<u32>().is_ok_and(|version| version > VERSION) {
+        return Err(CheckpointError::Newer(checkpoint.to_owned()));
+    }
+    let bytes = STANDARD.decode(state).map_err(|_| CheckpointError::Unreadable)?;
+    let state = DeflateDecoder::new(&*bytes).take(MAX_STATE_BYTES);
+    let mut state = serde_json::Deserializer::from_reader(std::io::BufReader::new(state));
+    RunState::deserialize(&mut state).map_err(|_| CheckpointError::Unreadable)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::checkpoint::{PendingRecord, PreviousAttempt, SectionKind, SectionStatus, StepState};
+
+    fn status() -> RunState {
+        let at = DateTime::from_timestamp(1_800_000_000, 0).unwrap();
+        let step = |name: &str, state| StepStatus { name: name.into(), state, attempt: 1, ..StepStatus::default() };
+        let phase = PhaseStatus {
+            name: "restart".into(),
+            attempt: 1,
+            first_started_at: at,
+            started_at: at,
+            deadline: None,
+            finished_at: None,
+            outcome: None,
+            failure: None,
+            was_suspended: false,
+            delayed_at: None,
+            must_stop: false,
+            had_outage: false,
+            steps: vec![step("load", StepState::Active), step("roll", StepState::Succeeded)],
+        };
+        RunState {
+            phase: RunPhase::Running,
+            attempt: 2,
+            started_at: Some(at),
+            current_section: Some(SectionStatus {
+                loads: None,
+                section: SectionKind::Cycle,
+                cycle: 3,
+                started_at: at,
+                deadline: at,
+                phases: vec![phase],
+                outcome: None,
+                failure: None,
+                finished_at: None,
+            }),
+            ..RunState::default()
+        }
+    }
+
+    #[test]
+    fn stored_status_is_readable_and_restores_the_state() {
+        let stored = serde_json::to_value(status()).unwrap();
+        assert_eq!(stored["phase"], "Running");
+        assert_eq!(stored["runningSteps"], json!([{"name": "restart/load", "attempt": 1}]));
+        assert_eq!(stored.get("currentSection"), None);
+        assert_eq!(serde_json::from_value::<RunState>(stored).unwrap(), status());
+    }
+
+    #[test]
+    fn records_are_omitted_unless_some_are_pending() {
+        let mut status = status();
+        assert_eq!(serde_json::to_value(&status).unwrap().get("records"), None);
+        // The API server would add the default value to the stored status.
+        let schema = schemars::schema_for!(RunState);
+        assert_eq!(schema.pointer("/properties/records/default"), None);
+        status.records.pending_upload.push(PendingRecord::default());
+        assert_eq!(serde_json::to_value(&status).unwrap()["records"], json!({"pendingUpload": 1}));
+    }
+
+    #[test]
+    fn checkpoint_error_distinguishes_unreadable_and_newer() {
+        let stored = serde_json::to_value(status()).unwrap();
+        let restored = |checkpoint: &str| -> RunState {
+            let mut stored = stored.clone();
+            stored["checkpoint"] = checkpoint.into();
+            serde_json::from_value(stored).unwrap()
+        };
+        for checkpoint in ["", "1", "1:", "1:AAAA", "x:AAAA"] {
+            assert_eq!(restored(checkpoint).checkpoint_error, Some(CheckpointError::Unreadable), "{checkpoint}");
+        }
+        let newer = restored("2:future");
+        assert_eq!((newer.phase, newer.attempt), (RunPhase::Running, 2));
+        assert_eq!(serde_json::to_value(newer).unwrap()["checkpoint"], "2:future", "the newer operator needs it");
+    }
+
+    #[test]
+    fn run_without_status_has_no_checkpoint() {
+        let stored = serde_json::to_value(RunState::default()).unwrap();
+        assert_eq!(stored.get("checkpoint"), None);
+        assert_eq!(serde_json::from_value::<RunState>(stored).unwrap(), RunState::default());
+        assert_eq!(serde_json::from_value::<RunState>(Value::Object(serde_json::Map::new())).unwrap().attempt, 0);
+    }
+
+    #[test]
+    fn long_checkpoint_omits_messages_of_earlier_attempts() {
+        let mut long = status();
+        let at = long.started_at.unwrap();
+        let steps = &mut long.current_section.as_mut().unwrap().phases[0].steps;
+        // Random text can't be compressed.
+        let mut seed = 1_u64;
+        let mut random = || {
+            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            format!("{seed:x}")
+        };
+        steps[0].previous_attempts = (0..5)
+            .map(|attempt| PreviousAttempt {
+                attempt,
+                reason: "Error".into(),
+                message: (0..10_000).map(|_| random()).collect(),
+                transient: false,
+                started_at: at,
+                finished_at: at,
+                pod: None,
+                exit_code: None,
+            })
+            .collect();
+        let stored = serde_json::to_value(&long).unwrap();
+        assert!(stored["checkpoint"].as_str().unwrap().len() <= MAX_BYTES);
+        let restored: RunState = serde_json::from_value(stored).unwrap();
+        assert_eq!(restored.current_section.unwrap().phases[0].steps[0].previous_attempts.len(), 5);
+    }
+}

@@ -1,0 +1,580 @@
+//! Execution of a phase: groups of steps in order, with the timeout and retries of the phase.
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use super::{
+    clusters, objects,
+    step::{self, StepInput},
+};
+use crate::{Context, monitor, time::outages, verdict::faults};
+use soak_api::{
+    checkpoint::{Failure, Outcome, PhaseStatus, StepState, StepStatus, TrackedObject},
+    names::reason,
+    spec::step::Action,
+};
+use soak_expr::{ExprError, Scope};
+use soak_plan::{
+    StepKey, StepObservation, explain_missing_output,
+    monitor::MonitorPlan,
+    run::{PhasePlan, StepGroup, StepPlan, classify::is_interruption},
+};
+
+/// Maximum time that the end of a phase waits for the state of a background step.
+const OBSERVATION_TIMEOUT: TimeDelta = TimeDelta::seconds(15);
+
+/// Text to add to a timeout message if an outage may have caused the timeout.
+const OUTAGE_NOTE: &str = "; the operator was down or its requests failed for a part of this time";
+
+/// Data of the current section that its phases need.
+pub(crate) struct SectionContext<'a> {
+    /// Key of the section. Phase, step and attempt are empty.
+    pub key: StepKey,
+    pub scope: &'a Scope,
+    pub roles: &'a BTreeMap<String, String>,
+    pub monitors: &'a [MonitorPlan],
+    /// Whether the phase uses `scope`.
+    pub evaluates_expressions: bool,
+    /// Failure for which the section must stop.
+    pub stop_reason: Option<&'a Failure>,
+    /// Whether the run is suspended, so that no steps start.
+    pub suspended: bool,
+}
+
+impl SectionContext<'_> {
+    fn step_input<'a>(&'a self, phase: &PhasePlan, plan: &'a StepPlan, cause: Option<&'a Failure>) -> StepInput<'a> {
+        let key = StepKey { phase: phase.name.clone(), step: plan.path.clone(), ..self.key.clone() };
+        StepInput { plan, key, scope: plan.scope(self.scope), cause }
+    }
+}
+
+/// Returns the status of a phase that starts at `at`.
+pub(crate) fn new(plan: &PhasePlan, at: DateTime<Utc>) -> PhaseStatus {
+    PhaseStatus {
+        name: plan.name.clone(),
+        attempt: 1,
+        first_started_at: at,
+        started_at: at,
+        deadline: plan.timeout.map(|timeout| at + timeout.as_chrono()),
+        finished_at: None,
+        outcome: None,
+        failure: None,
+        was_suspended: false,
+        had_outage: false,
+        delayed_at: None,
+        must_stop: false,
+        steps: plan
+            .steps
+            .iter()
+            .map(|step_plan| StepStatus { name: step_plan.path.clone(), ..StepStatus::default() })
+            .collect(),
+    }
+}
+
+/// Resets a failed phase for its next attempt, which starts at `at`. The attempt numbers of steps continue, so that pod names are unique.
+pub(crate) fn start_retry(plan: &PhasePlan, phase: &mut PhaseStatus, at: DateTime<Utc>) {
+    let failed_at = phase.finished_at.unwrap_or(at);
+    phase.attempt += 1;
+    phase.started_at = at;
+    phase.deadline = plan.timeout.map(|timeout| at + timeout.as_chrono());
+    let failure = phase.failure.take().filter(|_| phase.steps.iter().all(|status| status.state != StepState::Failed));
+    (phase.finished_at, phase.outcome, phase.delayed_at) = (None, None, None);
+    for status in &mut phase.steps {
+        match (status.state, &failure) {
+            (StepState::Failed, _) => step::record_failed_attempt(status, failed_at),
+            // No step has failed, so the timeout of the phase would not be visible in the record.
+            (StepState::Stopped, Some(failure)) => {
+                (status.reason, status.message) = (failure.reason.clone(), failure.message.clone());
+                step::record_failed_attempt(status, failed_at);
+            }
+            _ => {}
+        }
+        let previous_attempts = std::mem::take(&mut status.previous_attempts);
+        *status = StepStatus {
+            name: std::mem::take(&mut status.name),
+            attempt: status.attempt,
+            previous_attempts,
+            ..StepStatus::default()
+        };
+    }
+}
+
+/// Advances a phase until it waits for an observation or a time.
+pub(crate) fn advance(
+    plan: &PhasePlan,
+    phase: &mut PhaseStatus,
+    tracked: &mut Vec<TrackedObject>,
+    section: &SectionContext<'_>,
+    context: &mut Context<'_>,
+) {
+    let before = section.evaluates_expressions.then(|| phase.steps.clone());
+    for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps).filter(|(_, status)| status.state.is_live()) {
+        let input = section.step_input(plan, step_plan, phase.failure.as_ref());
+        step::observe(&input, status, context);
+        if status.state == StepState::Succeeded {
+            objects::mark_deleted(&input, status, tracked, context);
+        }
+    }
+    if before.is_some_and(|before| before != phase.steps) {
+        // The next expressions can read the results of these steps, which `scope` doesn't have yet.
+        return;
+    }
+    if phase.failure.is_none() {
+        // A step can have failed while the operator was down, before the section had to stop.
+        phase.must_stop =
+            section.stop_reason.is_some() && is_searching_after_restart(plan, phase, &section.key, context);
+        if phase.must_stop {
+            return;
+        }
+        phase.failure = find_failure(plan, phase, section, context);
+        plan.rules.classify_unclassified(phase.failure.as_mut());
+    }
+    if phase.failure.is_some() {
+        for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps) {
+            step::stop(&section.step_input(plan, step_plan, phase.failure.as_ref()), status, context);
+        }
+        if phase.steps.iter().all(|status| status.state.is_final()) {
+            let interrupted = phase.failure.as_ref().is_some_and(is_interruption);
+            let outcome = if interrupted { Outcome::Inconclusive } else { Outcome::Failed };
+            finish(plan, phase, outcome, context);
+        }
+        return;
+    }
+    if !is_phase_wanted(plan, phase, section, context) {
+        return;
+    }
+    // These steps or their phase have `continueOnFailure`. Any other late retry has already failed the phase.
+    for index in find_late_retries(plan, &phase.steps) {
+        step::cancel_retry(&section.step_input(plan, &plan.steps[index], None), &mut phase.steps[index], context);
+    }
+    let is_searching = is_searching_steps(plan, phase, &section.key, context);
+    let mut complete = true;
+    for group in &plan.groups {
+        // A fault that starts after the last step tests nothing. After an outage, the steps may have finished unnoticed.
+        let may_start = if group.independent { !complete && !is_searching } else { complete };
+        if !may_start {
+            continue;
+        }
+        let mut has_result = false;
+        for index in group.steps.clone() {
+            let (step_plan, status) = (&plan.steps[index], &mut phase.steps[index]);
+            let was_final = status.state.is_final();
+            let could_start =
+                status.state == StepState::Waiting && is_due(step_plan, status, phase.started_at, section, context);
+            let starts = could_start && !section.suspended;
+            phase.was_suspended |= could_start && !starts && status.retry_at.is_none_or(|at| context.has_reached(at));
+            let conditions = if starts { count_conditions(step_plan, status, context.now) } else { 0 };
+            let due_at = status.due_at.take().unwrap_or(context.now);
+            if conditions > 0 && monitor::delays_conditions(section, &step_plan.conditions(), due_at, context) {
+                let waits_for_system = monitor::waits_for_system(section, &step_plan.conditions(), context);
+                phase.had_outage |= outages::is_evaluation_late(due_at, waits_for_system, context);
+                status.due_at = Some(due_at);
+                continue;
+            }
+            if conditions > 0 && context.loads.delays(step_plan.conditions(), due_at) {
+                status.due_at = Some(due_at);
+                continue;
+            }
+            if !context.may_evaluate(conditions) {
+                return;
+            }
+            if conditions > 0
+                && let Some((reason, problem)) = monitor::find_failure(section, &step_plan.conditions(), context)
+            {
+                step::fail(status, reason, &problem, context.now);
+            } else if starts && is_wanted(step_plan, status, &step_plan.scope(section.scope), context) {
+                let input = section.step_input(plan, step_plan, None);
+                step::start(&input, status, clusters::step_cluster(step_plan, section.roles), tracked, context);
+                // A step can finish when it starts, such as a sleep of zero seconds.
+                step::observe(&input, status, context);
+            }
+            has_result |= !was_final && status.state.is_final();
+        }
+        if has_result && section.evaluates_expressions {
+            // The next group can read the results of these steps as well.
+            return;
+        }
+        complete &= is_complete(group, plan, &phase.steps);
+    }
+    if complete {
+        stop_background_steps(plan, phase, section, context);
+    }
+}
+
+/// Stops the background steps of a phase after its other steps have finished. Then finishes the phase.
+fn stop_background_steps(
+    plan: &PhasePlan,
+    phase: &mut PhaseStatus,
+    section: &SectionContext<'_>,
+    context: &mut Context<'_>,
+) {
+    if is_searching_steps(plan, phase, &section.key, context) || awaits_observation(plan, phase, &section.key, context)
+    {
+        let finished_at = phase.steps.iter().filter_map(|step| step.finished_at).max();
+        // If all watches are current, the operator only confirms that an object was deleted.
+        let are_watches_current = phase.steps.iter().all(|it| it.cluster.is_none() && !step::is_outdated(it, context));
+        phase.had_outage |= finished_at.is_some_and(|at| outages::is_evaluation_late(at, are_watches_current, context));
+        return;
+    }
+    for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps) {
+        let input = section.step_input(plan, step_plan, None);
+        step::stop(&input, status, context);
+        step::observe(&input, status, context);
+    }
+    if phase.steps.iter().all(|status| status.state.is_final()) {
+        phase.failure = plan.find_failed_step(&phase.steps).map(|step| failure_of_step(step, phase));
+        let outcome = if phase.failure.is_some() { Outcome::Failed } else { Outcome::Succeeded };
+        finish(plan, phase, outcome, context);
+    }
+}
+
+/// Returns whether the steps of a phase can run. Before the first step, `when` can delay, skip or fail the phase.
+fn is_phase_wanted(
+    plan: &PhasePlan,
+    phase: &mut PhaseStatus,
+    section: &SectionContext<'_>,
+    context: &mut Context<'_>,
+) -> bool {
+    let has_started = phase.steps.iter().any(|step| step.state != StepState::Waiting || step.attempt > 0);
+    let Some(when) = plan.when.as_ref().filter(|_| !has_started && !section.suspended) else { return true };
+    if monitor::delays_conditions(section, &std::iter::once(when), phase.started_at, context) {
+        let waits_for_system = monitor::waits_for_system(section, &std::iter::once(when), context);
+        phase.had_outage |= outages::is_evaluation_late(phase.started_at, waits_for_system, context);
+        return false;
+    }
+    let result = match monitor::find_failure(section, &std::iter::once(when), context) {
+        Some(failure) => Err(failure),
+        None => {
+            when.evaluate(section.scope).map_err(|error| (reason::INVALID_EXPRESSION, explain(&error, section.scope)))
+        }
+    };
+    match result {
+        Ok(true) => return true,
+        Ok(false) => {
+            phase.steps.iter_mut().for_each(step::skip);
+            finish(plan, phase, Outcome::Succeeded, context);
+        }
+        Err((reason, problem)) => {
+            phase.failure =
+                Some(Failure { reason: reason.into(), message: format!("when: {problem}"), ..Failure::default() });
+            plan.rules.classify_unclassified(phase.failure.as_mut());
+        }
+    }
+    false
+}
+
+/// Returns whether the state of a background step is unknown or outdated. The step may have finished, or another client may have deleted its
+/// object. After the request to stop the step, neither would be visible.
+fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &mut Context<'_>) -> bool {
+    let Some(finished_at) = phase.steps.iter().filter_map(|step| step.finished_at).max() else { return false };
+    let mut active = plan.steps.iter().zip(&phase.steps).filter(|(_, step)| step.state == StepState::Active);
+    active.any(|(step_plan, step)| {
+        let key = attempt_key(plan, step, section);
+        let is_unknown = !step_plan.action.is_internal()
+            && step.running_at.is_some()
+            && matches!(
+                context.observations.steps.get(&key),
+                Some(StepObservation::Unknown | StepObservation::Searching)
+            );
+        // A stopped pod or injection still reports its result. For other steps, their timeout limits the wait.
+        if !matches!(step_plan.action, Action::Pod(_) | Action::Inject(_)) {
+            let awaits_cluster = step.cluster.as_deref().is_some_and(|name| {
+                step::describe_unreachable_cluster(step, context).is_some()
+                    || clusters::may_be_behind(name, finished_at, context)
+            });
+            if is_unknown || awaits_cluster || step::is_outdated(step, context) {
+                return true;
+            }
+        }
+        is_unknown && !context.has_reached(finished_at + OBSERVATION_TIMEOUT)
+    })
+}
+
+/// Returns the number of conditions that a step evaluates if it starts now. A step that waits for its retry evaluates none.
+fn count_conditions(step_plan: &StepPlan, status: &StepStatus, now: DateTime<Utc>) -> usize {
+    if status.retry_at.is_some_and(|at| at > now) {
+        return 0;
+    }
+    let is_wanted = status.started_at.is_some() || status.blocked_at.is_some();
+    let when = if is_wanted { 0 } else { step_plan.when.len() };
+    when + 2 * step_plan.assertions.len()
+}
+
+/// Returns whether a step can start. Skips an injection that is not due in this cycle.
+fn is_due(
+    step_plan: &StepPlan,
+    status: &mut StepStatus,
+    started: DateTime<Utc>,
+    section: &SectionContext<'_>,
+    context: &mut Context<'_>,
+) -> bool {
+    let Some(timing) = &step_plan.timing else { return true };
+    if !timing.is_due(soak_plan::seed(context.run), section.key.cycle, &step_plan.path) {
+        step::skip(status);
+        return false;
+    }
+    context.has_reached(started + timing.initial_delay.as_chrono())
+}
+
+/// Returns whether the `when` conditions of a step are true. Otherwise, the step is skipped. They are not evaluated again for a retry.
+fn is_wanted(step_plan: &StepPlan, status: &mut StepStatus, scope: &Scope, context: &Context<'_>) -> bool {
+    // The cleanup and phases with `finally` also run after the deletion of the run, but must not cause further faults (S10).
+    if context.is_deleting() && matches!(step_plan.action, Action::Inject(_)) {
+        step::skip(status);
+        return false;
+    }
+    if status.started_at.is_some() || status.blocked_at.is_some() {
+        return true;
+    }
+    for when in &step_plan.when {
+        match when.evaluate(scope) {
+            Ok(true) => {}
+            Ok(false) => {
+                step::skip(status);
+                return false;
+            }
+            Err(error) => {
+                let message = format!("when: {}", explain(&error, scope));
+                step::fail(status, reason::INVALID_EXPRESSION, &message, context.now);
+                return false;
+            }
+        }
+    }
+    true
+}
+
+/// Describes the error of an expression.
+pub(crate) fn explain(error: &ExprError, scope: &Scope) -> String {
+    explain_missing_output(error, scope).unwrap_or_else(|| error.to_string())
+}
+
+fn find_failure(
+    plan: &PhasePlan,
+    phase: &PhaseStatus,
+    section: &SectionContext<'_>,
+    context: &mut Context<'_>,
+) -> Option<Failure> {
+    let interruption = section.stop_reason.cloned().or_else(|| check_timeout(plan, phase, section, context));
+    if plan.continue_on_failure {
+        return interruption;
+    }
+    // The first failure decides, even if its parallel group has not finished.
+    let failed = if interruption.is_some() {
+        let has_failed = |(plan, step): &(&StepPlan, &StepStatus)| {
+            let is_failing = step::is_stopping_after_failure(step) && !step::will_be_retried(plan, step, section.scope);
+            (step.state == StepState::Failed || is_failing) && !plan.continue_on_failure
+        };
+        let failed = plan.steps.iter().zip(&phase.steps).filter(has_failed).map(|(_, step)| step);
+        failed.min_by_key(|step| step.failed_at())
+    } else {
+        plan.find_failed_step(&phase.steps)
+    };
+    failed
+        .map(|step| failure_of_step(step, phase))
+        .or(interruption)
+        .or_else(|| failure_of_late_retry(plan, &phase.steps))
+}
+
+/// Returns the indexes of the background steps whose retry was not ready before the later steps finished.
+fn find_late_retries(plan: &PhasePlan, steps: &[StepStatus]) -> Vec<usize> {
+    let last = plan.groups.iter().rfind(|group| !group.background && !group.independent);
+    let Some(last) = last.filter(|last| is_complete(last, plan, steps)) else { return Vec::new() };
+    let is_retrying = |index: &usize| {
+        let (plan, step) = (&plan.steps[*index], &steps[*index]);
+        let is_down = step.state == StepState::Waiting || step.state == StepState::Active && !step.ready;
+        plan.background && plan.timing.is_none() && step.failed_attempts > 0 && is_down
+    };
+    (0..last.steps.start).filter(is_retrying).collect()
+}
+
+/// Returns the failure of a late retry that the phase doesn't tolerate.
+fn failure_of_late_retry(plan: &PhasePlan, steps: &[StepStatus]) -> Option<Failure> {
+    let index = find_late_retries(plan, steps).into_iter().find(|index| !plan.steps[*index].continue_on_failure)?;
+    let step = &steps[index];
+    let failed = step.previous_attempts.iter().rfind(|attempt| attempt.reason != reason::ATTEMPT_LOST)?;
+    let message =
+        format!("step {}: {}; the other steps finished before its retry was ready", step.name, failed.message);
+    let mut failure = Failure {
+        reason: failed.reason.clone(),
+        message: soak_api::text::cut(&message, soak_api::text::MESSAGE),
+        transient: failed.transient,
+        exit_code: failed.exit_code,
+        ..Failure::default()
+    };
+    plan.rules.classify(&mut failure);
+    Some(failure)
+}
+
+fn check_timeout(
+    plan: &PhasePlan,
+    phase: &PhaseStatus,
+    section: &SectionContext<'_>,
+    context: &mut Context<'_>,
+) -> Option<Failure> {
+    // Deadlines do not apply to a suspended run. They are extended when it resumes.
+    if let Some(deadline) = phase.deadline.filter(|_| !section.suspended)
+        && context.has_reached(deadline)
+        && !may_have_finished(plan, phase, deadline, &section.key, context)
+    {
+        let limit = plan.timeout.map_or_else(String::new, |timeout| timeout.to_string());
+        let message = format!("phase {} did not finish within {limit}", phase.name);
+        return Some(timeout_failure(&message, Some(phase), context));
+    }
+    None
+}
+
+/// Returns whether all steps of a phase have finished before a deadline that has passed. While the operator doesn't know this after a
+/// restart or an outage, it assumes that they have.
+pub(crate) fn may_have_finished(
+    plan: &PhasePlan,
+    phase: &PhaseStatus,
+    deadline: DateTime<Utc>,
+    section: &StepKey,
+    context: &mut Context<'_>,
+) -> bool {
+    if outages::delays_timeout(phase, deadline, context)
+        || phase.steps.iter().any(|step| step.state.is_live() && step::delays_timeout(step, deadline, context))
+    {
+        return true;
+    }
+    let has_finished = |step: &StepStatus| {
+        if step.state.is_final() {
+            return step.finished_at.is_none_or(|finished| finished <= deadline);
+        }
+        let observation = context.observations.steps.get(&attempt_key(plan, step, section));
+        matches!(observation, Some(StepObservation::Finished(it)) if it.finished_at.is_some_and(|at| at <= deadline))
+    };
+    phase.steps.iter().all(has_finished) || is_searching_steps(plan, phase, section, context)
+}
+
+/// Returns whether the operator still searches for the result of a step after a restart or an outage of the API server.
+fn is_searching_steps(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &Context<'_>) -> bool {
+    let is_outdated = context.observations.since.is_some() && context.outdated_until().is_some();
+    is_outdated && observed_steps(plan, phase).any(|step| step.state == StepState::Active)
+        || is_searching_after_restart(plan, phase, section, context)
+}
+
+/// Returns whether the operator has not yet found a step that started before its restart.
+fn is_searching_after_restart(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, context: &Context<'_>) -> bool {
+    let Some(since) = context.observations.since else { return false };
+    observed_steps(plan, phase).any(|step| {
+        step.started_at.is_some_and(|started| started < since)
+            && context.observations.steps.get(&attempt_key(plan, step, section)) == Some(&StepObservation::Searching)
+    })
+}
+
+/// Returns the steps that need observations. The engine executes the others itself.
+fn observed_steps<'a>(plan: &'a PhasePlan, phase: &'a PhaseStatus) -> impl Iterator<Item = &'a StepStatus> {
+    plan.steps.iter().zip(&phase.steps).filter(|(plan, _)| !plan.action.is_internal()).map(|(_, step)| step)
+}
+
+/// Returns the key of a step's current attempt.
+pub(crate) fn attempt_key(plan: &PhasePlan, step: &StepStatus, section: &StepKey) -> StepKey {
+    StepKey { phase: plan.name.clone(), step: step.name.clone(), attempt: step.attempt, ..section.clone() }
+}
+
+/// Returns the failure of a phase or section that timed out. The message names an unfinished step. If only unreachable clusters hold up
+/// the phase, the system under test is not the cause.
+pub(crate) fn timeout_failure(message: &str, phase: Option<&PhaseStatus>, context: &Context<'_>) -> Failure {
+    let blocker = phase.and_then(|phase| find_blocker(phase, context));
+    let (cause, is_outage) = blocker.map_or_else(Default::default, |it| (format!("; {}", it.message), it.is_outage));
+    // Right after a restart, the status still has steps that have finished long ago.
+    let restarted_at = context.resumed_at().filter(|since| phase.is_some_and(|it| it.started_at < *since));
+    let was_down = restarted_at.is_some_and(|at| context.now < at + OBSERVATION_TIMEOUT) && !is_outage;
+    let cause = if was_down { "" } else { &cause };
+    let had_outage = was_down || !is_outage && phase.is_some_and(|it| it.had_outage);
+    let note = if had_outage { OUTAGE_NOTE } else { "" };
+    Failure {
+        reason: if is_outage { reason::CLUSTER_UNREACHABLE } else { reason::TIMEOUT }.into(),
+        message: soak_api::text::cut(&format!("{message}{note}{cause}"), soak_api::text::MESSAGE),
+        transient: is_outage,
+        ..Failure::default()
+    }
+}
+
+/// Reason why a phase has not finished.
+struct Blocker {
+    message: String,
+    /// Whether the phase waits only for unreachable clusters.
+    is_outage: bool,
+}
+
+fn find_blocker(phase: &PhaseStatus, context: &Context<'_>) -> Option<Blocker> {
+    let is_waiting = |step: &StepStatus| step.blocked_at.is_some() || step.retry_at.is_some();
+    let describe = |step: &StepStatus, outage: Option<String>| {
+        let state = match step.state {
+            StepState::Stopping => "stopping",
+            _ if is_waiting(step) => "waiting",
+            _ => "running",
+        };
+        let detail = outage.as_ref().unwrap_or(&step.message);
+        let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
+        Blocker { message: format!("step {} was still {state}{detail}", step.name), is_outage: outage.is_some() }
+    };
+    let unfinished =
+        phase.steps.iter().filter(|step| step.state.is_live() || is_waiting(step) && !step.state.is_final());
+    // After a background step is ready, the phase waits for that step only while stopping it.
+    let (ready, awaited): (Vec<_>, Vec<_>) = unfinished.partition(|step| step.ready && step.state == StepState::Active);
+    let awaited = awaited.into_iter().map(|step| {
+        find_late_result(step, context).unwrap_or_else(|| {
+            let delay = phase.delayed_at.map(|_| "the operator could not start it".to_owned());
+            describe(step, step::describe_unreachable_cluster(step, context).or(delay))
+        })
+    });
+    let blocker = awaited
+        .min_by_key(|blocker| blocker.is_outage)
+        .or_else(|| phase.steps.iter().find_map(|it| find_late_result(it, context)));
+    // A phase can't end until the operator can read the state of the phase's background steps.
+    let ready = ready.into_iter().map(|step| describe(step, step::describe_unreachable_cluster(step, context)));
+    blocker.or_else(|| ready.min_by_key(|blocker| !blocker.is_outage)).or_else(|| {
+        // The phase waits for its retry.
+        let failure = phase.failure.as_ref()?;
+        Some(Blocker { message: failure.message.clone(), is_outage: failure.reason == reason::CLUSTER_UNREACHABLE })
+    })
+}
+
+/// Returns a blocker if a step has just finished, and an outage of its cluster may have delayed its result.
+fn find_late_result(step: &StepStatus, context: &Context<'_>) -> Option<Blocker> {
+    let name = step.cluster.as_deref()?;
+    let outage = context.observations.clusters.get(name)?.outage.as_ref()?;
+    // The timeout of a cycle is checked before the status has the result.
+    let mut observations = context.observations.steps.iter().filter(|(key, _)| key.step == step.name);
+    let is_late =
+        observations.any(|(_, it)| matches!(it, StepObservation::Finished(result) if result.finished_at.is_none()));
+    let message = format!("step {} finished after an outage of cluster {name}", step.name);
+    (is_late && step.started_at? < outage.end).then_some(Blocker { message, is_outage: true })
+}
+
+/// Returns the failure of a step with the name of the step in its message.
+fn failure_of_step(status: &StepStatus, phase: &PhaseStatus) -> Failure {
+    let note = if phase.had_outage && status.reason == reason::TIMEOUT { OUTAGE_NOTE } else { "" };
+    let failure = step::failure_from_status(status);
+    Failure {
+        message: soak_api::text::cut(
+            &format!("step {}: {}{note}", status.name, failure.message),
+            soak_api::text::MESSAGE,
+        ),
+        ..failure
+    }
+}
+
+fn is_complete(group: &StepGroup, plan: &PhasePlan, steps: &[StepStatus]) -> bool {
+    group.steps.clone().all(|index| match steps[index].state {
+        StepState::Succeeded | StepState::Skipped | StepState::Stopped => true,
+        // A step that is stopping after a timeout will fail or be retried.
+        StepState::Stopping => !step::is_stopping_after_failure(&steps[index]),
+        StepState::Failed => plan.continue_on_failure || plan.steps[index].continue_on_failure,
+        StepState::Active => group.background && steps[index].ready,
+        StepState::Waiting => false,
+    })
+}
+
+fn finish(plan: &PhasePlan, phase: &mut PhaseStatus, outcome: Outcome, context: &Context<'_>) {
+    for (step_plan, step) in plan.steps.iter().zip(&mut phase.steps) {
+        step.tolerated = step.state == StepState::Failed && step_plan.continue_on_failure;
+    }
+    faults::report_missed_steps(plan, phase);
+    phase.outcome = Some(outcome);
+    phase.finished_at = Some(context.now);
+}

@@ -1,0 +1,5 @@
+//! Tests of times and timeouts.
+
+pub(crate) mod clock_skew;
+pub(crate) mod injection_timing;
+pub(crate) mod long_steps;

@@ -1,0 +1,80 @@
+//! Measures the growth of a check's metric, and names the pod or the series that grows most.
+
+use super::evaluate::Measured;
+use soak_analysis::{Excuse, Goal, Growth, Series, Subject, Verdict, WorstGrowth, growth, worst_growth};
+use soak_api::{checkpoint::PodUsage, format};
+use soak_plan::{
+    monitor::{MAX_PODS, RESTARTS, VALUE},
+    run::{CheckPlan, MetricSource},
+};
+
+/// Returns the growth of a metric. `subjects` are the pods, objects or time series of its monitor, and `all` has the samples of all of them.
+pub(super) fn measure(check: &CheckPlan, all: &Series, subjects: &[PodUsage<Series>], goal: Goal) -> Option<Measured> {
+    if let MetricSource::Usage { resource, .. } = &check.metric.source {
+        return measure_worst(check, subjects, resource, ("pod", "pods"), goal);
+    }
+    let alone = || measure_worst(check, subjects, VALUE, ("series", "series"), goal);
+    let together = |subject| Some(describe(check, &growth(all, goal)?, subject, None));
+    match subjects {
+        [] => together(String::new()),
+        // The samples of the check have more detail.
+        [only] if !only.series.contains_key(RESTARTS) => together(format!(" in series {}", only.pod)),
+        _ if subjects.len() < MAX_PODS => alone().or_else(|| together(" in all series together".into())),
+        _ => {
+            let both = [together(" in all series together".into()), alone()].into_iter().flatten();
+            let mut worst = both.max_by_key(|it| it.verdict.map(Verdict::severity))?;
+            worst.remark = format!(
+                "{}; only {MAX_PODS} series are judged alone, so use max(...) or a more specific selector",
+                worst.remark
+            );
+            Some(worst)
+        }
+    }
+}
+
+/// Returns the growth of the subject with the worst verdict. `nouns` are the singular and the plural for the subjects.
+fn measure_worst(
+    check: &CheckPlan,
+    subjects: &[PodUsage<Series>],
+    resource: &str,
+    (noun, plural): (&str, &str),
+    goal: Goal,
+) -> Option<Measured> {
+    let with_samples = subjects.iter().filter_map(|it| {
+        Some((&it.pod, Subject { samples: it.series.get(resource)?, restarts: it.series.get(RESTARTS) }))
+    });
+    let (names, series): (Vec<_>, Vec<_>) = with_samples.unzip();
+    let WorstGrowth { growth, subject, restarts, samples, unjudged, restless } = worst_growth(&series, goal)?;
+    let life = match restarts {
+        None => String::new(),
+        Some(0) => " before its first restart".into(),
+        Some(count) => format!(" after restart {count}"),
+    };
+    let ignored = match unjudged + subjects.len() - series.len() {
+        0 => String::new(),
+        count => format!(" ({count} of {} {plural} had too few samples or only warmed up)", subjects.len()),
+    };
+    let mut measured = describe(check, &growth, format!(" in {noun} {}{life}{ignored}", names[subject]), Some(samples));
+    if let Some(restless) = restless {
+        measured.remark = format!("; {noun} {} restarted too often to be judged", names[restless]);
+    }
+    Some(measured)
+}
+
+fn describe(check: &CheckPlan, growth: &Growth, mut subject: String, samples: Option<u64>) -> Measured {
+    if let Some(hours) = growth.hours {
+        subject = format!("{subject} over the last {}", format::duration(hours * 3_600.0));
+    }
+    let value = |value: f64| format::value(value, check.unit);
+    let remark = match (growth.surge, growth.excuse, growth.verdict) {
+        (Some(surge), ..) => format!("; the last samples reach {}, which can be the start of a leak", value(surge)),
+        (_, Some(Excuse::Step(size)), _) => format!("; a single step of {} doesn't count", value(size)),
+        (_, Some(Excuse::Negligible), Verdict::Passed) => "; the difference adds up to less than 1 %".into(),
+        (_, Some(Excuse::WarmUp), Verdict::Passed) => "; the growth slows down, so it counts as a warm-up".into(),
+        (_, Some(Excuse::WarmUp), _) => "; the growth can be a warm-up, so a decision needs a longer run".into(),
+        (_, Some(Excuse::EarlierPeak), Verdict::Inconclusive) => "; the samples only return to an earlier level".into(),
+        (.., Verdict::Inconclusive) => "; the samples vary too much, so a decision needs a longer run".into(),
+        _ => String::new(),
+    };
+    Measured { measurement: growth.per_hour, verdict: Some(growth.verdict), subject, remark, samples }
+}

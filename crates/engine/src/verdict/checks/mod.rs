@@ -1,0 +1,182 @@
+//! Checks and coverage conditions, which evaluate what a run has measured in all of its cycles.
+//!
+//! After each cycle, [`collect`] adds the new samples to the status, and [`evaluate`] updates the results. [`baseline`] reads the summaries
+//! of earlier runs before the run starts.
+
+pub mod baseline;
+mod collect;
+mod evaluate;
+mod growth;
+mod thresholds;
+
+use std::collections::btree_map::Entry;
+
+use chrono::{DateTime, Utc};
+
+use crate::{Context, loads, monitor};
+use collect::CheckSamples;
+use soak_api::{
+    checkpoint::{
+        CheckResult, CheckStatus, ChecksState, Evidence, LoadResults, Outcome, ProvisionalSamples, RunState,
+        SectionStatus,
+    },
+    records::Measurement,
+    spec::criteria::Statistic,
+    text,
+};
+use soak_plan::{
+    Plan,
+    monitor::RESTARTS,
+    run::{CheckPlan, CoveragePlan, MetricSource, scope},
+};
+
+/// Adds the measurements of a finished cycle.
+pub(crate) fn add_cycle(
+    plan: &Plan,
+    cycle: &SectionStatus,
+    measurements: &[Measurement],
+    status: &mut RunState,
+    context: &Context<'_>,
+) {
+    if !plan.criteria.has_checks() && status.loads.iter().all(|load| load.thresholds.is_empty()) {
+        return;
+    }
+    let mut state = status.checks.take().unwrap_or_default();
+    let period = state.period.unwrap_or((cycle.started_at, cycle.started_at));
+    let finished_at = cycle.finished_at.unwrap_or(context.now);
+    for check in &plan.criteria.checks {
+        let mut samples = CheckSamples::load(check, &state);
+        samples.add_cycle(check, cycle, measurements);
+        samples.add_monitor(check, context.observations, period, finished_at.timestamp_millis());
+        state.samples.insert(check.name.clone(), samples.encode());
+    }
+    state.provisional_samples.clear();
+    state.period = Some((period.0, finished_at));
+    if !plan.criteria.coverage.is_empty() {
+        let scope = scope::section_scope(plan, context.run, status, cycle);
+        let scope = scope.with("loads", loads::variable(plan, status, cycle));
+        let scope = scope.with("monitors", monitor::variable(plan, status, context.observations));
+        for CoveragePlan { name, condition, .. } in &plan.criteria.coverage {
+            let (cycles, last_error) = state.coverage.entry(name.clone()).or_default();
+            match condition.evaluate(&scope) {
+                Ok(is_true) => *cycles += u32::from(is_true),
+                Err(error) => *last_error = Some(text::cut(&error.to_string(), text::MESSAGE)),
+            }
+        }
+    }
+    status.checks = Some(state);
+    update_results(plan, status, context);
+}
+
+/// Adds the results that a load has had until a time. A cycle can take hours, so drifts and intervals need more samples than one per cycle.
+pub(crate) fn add_load(plan: &Plan, name: &str, results: &LoadResults, at: i64, status: &mut RunState) {
+    for check in &plan.criteria.checks {
+        let Some(requests) = collect::Requests::select(check, name, results) else { continue };
+        let state = status.checks.get_or_insert_default();
+        let mut samples = CheckSamples::load(check, state);
+        if let Some(mean) = requests.sketch().mean() {
+            samples.values.series.record(at, mean);
+        }
+        state.samples.insert(check.name.clone(), samples.encode());
+    }
+}
+
+/// Keeps the provisional samples of monitors that have restarted, because those monitors no longer have them.
+pub(crate) fn restore_samples(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
+    let Some(state) = &mut status.checks else { return };
+    for check in &plan.criteria.checks {
+        if let Entry::Occupied(entry) = state.provisional_samples.entry(check.name.clone())
+            && Some(entry.get().watched_since) != watched_since(check, context)
+        {
+            state.samples.insert(check.name.clone(), entry.remove().samples);
+        }
+    }
+}
+
+/// Stores the samples of monitors before the cycle ends, so that they survive a restart of the operator. If `is_due` is false, stores only
+/// samples that cross a threshold, because each change costs a status write.
+pub(crate) fn store_samples(plan: &Plan, is_due: bool, status: &mut RunState, context: &Context<'_>) {
+    let can_cross = |check: &CheckPlan| matches!(check.statistic, Statistic::Min | Statistic::Max | Statistic::Sum);
+    for check in plan.criteria.checks.iter().filter(|check| is_due || can_cross(check)) {
+        let Some(monitor) = plan.monitors.iter().find(|it| check.metric.source.monitor() == Some(&it.name)) else {
+            continue;
+        };
+        if counts_restarts(check) {
+            monitor::store_restarts(monitor, status, context);
+        }
+        let first_cycle_at = status.alerts.as_ref().and_then(|alerts| alerts.first_cycle_at);
+        let Some((first_cycle_at, watched_since)) = first_cycle_at.zip(watched_since(check, context)) else { continue };
+        let state = status.checks.get_or_insert_default();
+        let period = state.period.unwrap_or((first_cycle_at, first_cycle_at));
+        let mut samples = CheckSamples::load(check, state);
+        samples.add_monitor(check, context.observations, period, i64::MAX);
+        if is_due
+            || samples.crossed_thresholds(check)
+                > CheckSamples::load_provisional(check, state).crossed_thresholds(check)
+        {
+            let provisional = ProvisionalSamples { watched_since, samples: samples.encode() };
+            state.provisional_samples.insert(check.name.clone(), provisional);
+        }
+    }
+}
+
+/// Returns the time at which this process started the monitor of a check.
+fn watched_since(check: &CheckPlan, context: &Context<'_>) -> Option<DateTime<Utc>> {
+    Some(context.observations.monitors.get(check.metric.source.monitor()?)?.watched_since)
+}
+
+/// Returns whether a check counts the restarts of each pod during the run.
+fn counts_restarts(check: &CheckPlan) -> bool {
+    check.statistic == Statistic::Max
+        && matches!(&check.metric.source, MetricSource::Usage { resource, .. } if resource == RESTARTS)
+}
+
+/// Evaluates all checks, including the samples that monitors have taken since the latest cycle.
+pub(crate) fn update_results(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
+    let scripts = thresholds::evaluate(status);
+    let Some(mut state) = status.checks.take().or_else(|| (!scripts.is_empty()).then(Box::default)) else { return };
+    let checks = plan.criteria.checks.iter().map(|check| evaluate::evaluate(plan, check, &state, status, context));
+    let coverage = plan.criteria.coverage.iter().map(|it| evaluate_coverage(it, &state, status.cycles.completed));
+    state.results = checks.chain(coverage).chain(scripts).collect();
+    status.checks = Some(state);
+}
+
+fn evaluate_coverage(coverage: &CoveragePlan, state: &ChecksState, completed: u32) -> CheckResult {
+    let CoveragePlan { name, condition, min_cycles } = coverage;
+    let (cycles, error) = state.coverage.get(name).cloned().unwrap_or_default();
+    let outcome = if cycles >= *min_cycles { Outcome::Succeeded } else { Outcome::Inconclusive };
+    let error = error.filter(|_| cycles == 0).map(|error| format!("; latest error: {error}")).unwrap_or_default();
+    let source = text::cut(condition.source(), text::MESSAGE);
+    let message =
+        format!("`{source}` was true in {cycles} of {completed} cycles; must be true in at least {min_cycles}{error}");
+    let (value, min) = (Some(cycles.into()), Some((*min_cycles).into()));
+    CheckResult {
+        status: CheckStatus { name: name.clone(), outcome, message },
+        evidence: Evidence { value, min, samples: completed.into(), ..Evidence::default() },
+    }
+}
+
+/// Returns whether a check has failed that further cycles can't change.
+pub(crate) fn has_final_failure(plan: &Plan, status: &RunState) -> bool {
+    let is_final = |check: &CheckPlan, Evidence { value, min, max, .. }: &Evidence| {
+        let exceeds = |value: Option<f64>| value.zip(*max).is_some_and(|(value, max)| value > max);
+        match check.statistic {
+            Statistic::Max => exceeds(*value),
+            Statistic::Min => value.zip(*min).is_some_and(|(value, min)| value < min),
+            // The rate is lowest if all remaining cycles succeed.
+            _ if check.metric.source == MetricSource::Outcomes && plan.criteria.confidence.is_none() => {
+                let counted = f64::from(status.cycles.succeeded + status.cycles.failed);
+                exceeds(value.zip(plan.cycles).map(|(rate, all)| (rate * counted).round() / f64::from(all)))
+            }
+            _ => false,
+        }
+    };
+    let mut results = plan.criteria.checks.iter().zip(status.check_results());
+    results.any(|(check, result)| result.status.outcome == Outcome::Failed && is_final(check, &result.evidence))
+}
+
+/// Returns whether a check has measured its metric, but no earlier run has.
+pub(crate) fn lacks_baseline(Evidence { metric, mean, .. }: &Evidence, status: &RunState) -> bool {
+    let baseline = status.checks.as_ref().map(|state| &state.baseline);
+    mean.is_some() && baseline.is_some_and(|it| !it.is_lost && !it.means.contains_key(metric))
+}

@@ -1,0 +1,194 @@
+//! Influence of injected faults on the outcome of their section and on the verdict.
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use soak_api::{
+    checkpoint::{
+        Failure, Outcome, OutputValue, PhaseStatus, RunState, SectionKind, SectionStatus, StepState, StepStatus,
+    },
+    names::reason,
+    spec::step::Action,
+};
+use soak_plan::{
+    Plan,
+    run::{
+        PhasePlan, StepPlan,
+        classify::{is_infrastructure, is_interruption},
+    },
+};
+
+/// Returns the injections and `inject` steps of some phases of a section.
+fn injections<'a>(
+    plan: &'a Plan,
+    section: SectionKind,
+    phases: &'a [PhaseStatus],
+) -> impl Iterator<Item = &'a StepStatus> {
+    phases.iter().flat_map(move |phase| {
+        phase.steps.iter().filter(move |step| {
+            plan.step(section, &phase.name, &step.name).is_some_and(|it| matches!(it.action, Action::Inject(_)))
+        })
+    })
+}
+
+/// Returns whether the fault of a step didn't have the effect that its spec expects.
+pub(crate) fn had_no_effect(step: &StepStatus) -> bool {
+    step.outputs.get("hadEffect") == Some(&OutputValue::Bool(false))
+}
+
+/// Returns why a cycle is inconclusive if one of its faults had no effect.
+pub(crate) fn check_effects(plan: &Plan, section: &SectionStatus) -> Option<Failure> {
+    let step = injections(plan, section.section, &section.phases).find(|step| had_no_effect(step))?;
+    (section.section == SectionKind::Cycle).then(|| Failure {
+        reason: reason::NO_EFFECT.into(),
+        message: format!(
+            "the operator did not observe the effect of the fault {}, so the cycle may not have tested the system",
+            step.name
+        ),
+        ..Failure::default()
+    })
+}
+
+/// Returns the name of the injection that was active while the failed step ran. Without a failed step, the whole failed phase counts.
+pub(crate) fn explain(plan: &Plan, section: &SectionStatus, failure: &Failure) -> Option<String> {
+    // After an interruption, the failure of a `finally` phase is not that of the section.
+    if is_infrastructure(failure) || is_interruption(failure) {
+        return None;
+    }
+    let phase = section.phases.iter().find(|phase| phase.outcome == Some(Outcome::Failed))?;
+    let failed = phase.steps.iter().filter(|step| step.state == StepState::Failed && !step.tolerated);
+    let (from, until) = match failed.min_by_key(|step| step.failed_at()) {
+        Some(step) => (step.running_at.or(step.started_at)?, step.finished_at?),
+        None => (phase.started_at, phase.finished_at?),
+    };
+    // A `finally` phase can start at the time of the failure, but its faults can't be the cause.
+    let until_failure = section.phases.split_inclusive(|it| it.name == phase.name).next()?;
+    find_overlapping(injections(plan, section.section, until_failure), from, until)
+}
+
+/// Returns the name of an injection whose fault or recovery overlaps with a period.
+pub(crate) fn find_active(
+    plan: &Plan,
+    section: &SectionStatus,
+    from: DateTime<Utc>,
+    until: DateTime<Utc>,
+) -> Option<String> {
+    find_overlapping(injections(plan, section.section, &section.phases), from, until)
+}
+
+fn find_overlapping<'a>(
+    mut injections: impl Iterator<Item = &'a StepStatus>,
+    from: DateTime<Utc>,
+    until: DateTime<Utc>,
+) -> Option<String> {
+    let overlaps = |step: &&StepStatus| {
+        // The fault counts from the start of its step, because a deleted pod stops receiving requests long before it terminates.
+        step.outputs.contains_key("injectedAt")
+            && step.started_at.is_some_and(|at| at <= until)
+            && step.finished_at.is_none_or(|at| at > from)
+    };
+    injections.find(overlaps).map(|step| step.name.clone())
+}
+
+/// Counts the faults that a finished cycle has tested. An inconclusive cycle tests none, because the success rate ignores it.
+pub(crate) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut RunState) {
+    let has_result = cycle.outcome != Some(Outcome::Inconclusive);
+    let has_missed = injections(plan, cycle.section, &cycle.phases).any(|step| step.reason == reason::NO_OVERLAP);
+    status.cycles_without_overlap = status.cycles_without_overlap.saturating_add(has_missed.into());
+    for phase in &cycle.phases {
+        let Some(phase_plan) = plan.phases.iter().find(|it| it.name == phase.name) else { continue };
+        for step in injections(plan, cycle.section, std::slice::from_ref(phase)).filter(|step| step.attempt > 0) {
+            let is_tested = has_result
+                && step.outputs.contains_key("injectedAt")
+                && !had_no_effect(step)
+                && describe_missed_steps(phase_plan, phase, step).is_none();
+            let count = status.tested_faults.entry(format!("{}/{}", phase.name, step.name)).or_default();
+            *count = count.saturating_add(is_tested.into());
+        }
+    }
+}
+
+/// Sets the reason `NoOverlap` on each successful `inject` step whose fault overlapped no foreground step of the finished phase.
+pub(crate) fn report_missed_steps(plan: &PhasePlan, phase: &mut PhaseStatus) {
+    let messages: Vec<_> = phase.steps.iter().map(|step| describe_missed_steps(plan, phase, step)).collect();
+    for (step, message) in phase.steps.iter_mut().zip(messages) {
+        if let (StepState::Succeeded, Some(message)) = (step.state, message) {
+            (step.reason, step.message) = (reason::NO_OVERLAP.into(), message.into());
+        }
+    }
+}
+
+/// Returns a message if a background fault has no confirmed overlap with a foreground step. An irreversible fault, such as a killed pod,
+/// affects all later steps.
+fn describe_missed_steps(plan: &PhasePlan, phase: &PhaseStatus, fault: &StepStatus) -> Option<&'static str> {
+    let time = |name| fault.outputs.get(name).and_then(OutputValue::as_time);
+    let (injected_at, reverted_at) = (time("injectedAt")?, time("revertedAt"));
+    let is_fault = |it: &StepPlan| it.path == fault.name && it.background && matches!(it.action, Action::Inject(_));
+    let index = plan.steps.iter().position(is_fault)?;
+    // An `assert` step only reads the results of other steps.
+    let can_overlap = |step: &StepPlan| !step.background && step.assertions.is_empty();
+    // A phase with only background and `assert` steps needs no overlap, because monitors can still observe the fault.
+    plan.steps.iter().find(|step| can_overlap(step))?;
+    let group = plan.groups.iter().find(|group| group.steps.contains(&index) && !group.independent);
+    let steps = plan.steps.iter().zip(&phase.steps).skip(group.map_or(0, |group| group.steps.start));
+    let periods =
+        steps.filter(|(plan, _)| can_overlap(plan)).filter_map(|(plan, step)| running_period(plan, step, phase));
+    let next_start = periods.filter(|(_, until)| injected_at <= *until).map(|(from, _)| from).min();
+    // A fault that the operator first confirmed during the revert may have become active later than `injectedAt`.
+    let is_unconfirmed = reverted_at.is_some() && fault.stop_requested_at.is_some() && !fault.has_started;
+    match next_start.filter(|_| !is_unconfirmed) {
+        None => Some("the other steps finished before the operator confirmed the fault"),
+        Some(from) if phase.had_outage => {
+            (reverted_at? < from).then_some("an outage may have delayed the next step until the fault had ended")
+        }
+        Some(from) => {
+            (reverted_at? < from).then_some("the fault ended before the next step ran; increase the fault's duration")
+        }
+    }
+}
+
+/// Returns the start and end times of a step, including its retries.
+fn running_period(plan: &StepPlan, step: &StepStatus, phase: &PhaseStatus) -> Option<(DateTime<Utc>, DateTime<Utc>)> {
+    // The status doesn't keep the times of all attempts, so a retried step counts as running from the start of its phase.
+    let is_retried = step.failed_attempts > u32::from(step.state == StepState::Failed);
+    // During an outage, a request can reach its server long after the start of the step.
+    let sent_at = if phase.had_outage { step.finished_at } else { step.started_at };
+    let from = if is_retried { phase.started_at } else { step.running_at.or(sent_at)? };
+    let has_whole_seconds = matches!(plan.action, Action::Pod(_) | Action::Job(_));
+    Some((from, step.finished_at? + TimeDelta::seconds(has_whole_seconds.into())))
+}
+
+/// Fault that no cycle has tested.
+pub(crate) struct UntestedFault {
+    pub name: String,
+    /// Whether the fault must be tested for the run to succeed.
+    pub is_required: bool,
+}
+
+/// Returns the faults that no cycle has tested. The required ones come first.
+pub(crate) fn find_untested(plan: &Plan, status: &RunState) -> Vec<UntestedFault> {
+    let mut untested = Vec::new();
+    for (phase, step) in plan.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step))) {
+        let Action::Inject(inject) = &step.action else { continue };
+        // The fields of the template can be expressions.
+        let is_optional = step.continue_on_failure
+            || inject.template.get("onNoTarget").is_some_and(|it| it != "Fail" && it != "Wait")
+            || inject.template.get("dryRun").is_some_and(|it| it != false);
+        let name = format!("{}/{}", phase.name, step.path);
+        let is_expected = match status.tested_faults.get(&name) {
+            Some(1..) => continue,
+            Some(0) => true,
+            None => is_unconditional(plan, phase, step),
+        };
+        untested.push(UntestedFault { name, is_required: is_expected && !is_optional });
+    }
+    untested.sort_by_key(|fault| !fault.is_required);
+    untested
+}
+
+/// Returns whether a step is an entry in `injections` that must start in at least one cycle.
+fn is_unconditional(plan: &Plan, phase: &PhasePlan, step: &StepPlan) -> bool {
+    let Some(timing) = step.timing.as_ref().filter(|_| phase.when.is_none() && step.when.is_empty()) else {
+        return false;
+    };
+    timing.probability >= 1.0 && plan.cycles.is_none_or(|cycles| timing.cycle_interval <= cycles)
+}

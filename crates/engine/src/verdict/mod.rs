@@ -1,0 +1,315 @@
+//! Verdict of a run and the statistics that support it.
+//!
+//! This folder reads finished sections. It may use the results of loads and monitors, but advances nothing.
+
+pub(crate) mod checks;
+pub(crate) mod faults;
+pub(crate) mod totals;
+
+use super::{loads, monitor};
+use soak_analysis::{Interval, Sketch, Verdict};
+use soak_api::{
+    checkpoint::{CheckResult, Outcome, RunPhase, RunState},
+    names::reason,
+    spec::criteria::EarlyStop,
+};
+use soak_plan::Plan;
+
+/// Confidence of the interval in the status if `spec.criteria.confidence` is unset.
+pub(super) const DEFAULT_CONFIDENCE: f64 = 0.95;
+
+/// Statistics of a run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Summary {
+    /// Share of successful cycles among those that succeeded or failed. `None` before the first one.
+    pub success_rate: Option<f64>,
+    /// Lower and upper bound of the confidence interval of the success rate.
+    pub interval: Option<(f64, f64)>,
+    pub confidence: f64,
+    /// Success rate and bounds of its interval without the cycles that had transient failures. `None` if no cycle had one.
+    pub without_transient: Option<(f64, f64, f64)>,
+    /// Distributions of durations in seconds and of numeric outputs, by name.
+    pub metrics: Vec<(String, Sketch)>,
+}
+
+/// Returns the statistics of a run.
+pub fn summarize(plan: &Plan, status: &RunState) -> Summary {
+    let confidence = plan.criteria.confidence.unwrap_or(DEFAULT_CONFIDENCE);
+    let (passed, trials) = (u64::from(status.cycles.succeeded), trials(status));
+    Summary {
+        success_rate: rate(passed, trials),
+        interval: interval(plan, passed, trials, confidence).map(|interval| (interval.low, interval.high)),
+        confidence,
+        without_transient: without_transient(plan, status, confidence),
+        metrics: status
+            .metrics
+            .iter()
+            .filter_map(|metric| Some((metric.name.clone(), metric.sketch.parse().ok()?)))
+            .collect(),
+    }
+}
+
+/// Formats the success rate for the status.
+pub(super) fn format_success_rate(plan: &Plan, status: &RunState) -> String {
+    let summary = summarize(plan, status);
+    match (summary.success_rate, summary.interval) {
+        (Some(rate), Some((low, high))) => {
+            let without = summary.without_transient.map_or_else(String::new, |(rate, low, high)| {
+                let failures = status.cycles.transient_failures;
+                format!("; {rate:.3} ({low:.3}-{high:.3}) without {failures} transient")
+            });
+            format!("{rate:.3} ({low:.3}-{high:.3}){without}")
+        }
+        _ => String::new(),
+    }
+}
+
+/// Evaluates the criteria of a run. Returns the reason and the message of the verdict.
+pub(super) fn evaluate(plan: &Plan, status: &RunState) -> (&'static str, String) {
+    let (reason, message) = evaluate_criteria(plan, status);
+    // Errors of the environment say nothing about the system, but a check of its successful cycles does.
+    let has_failed_check = status.check_results().iter().any(|it| it.status.outcome == Outcome::Failed);
+    let is_infrastructure = reason == reason::CRITERIA_NOT_MET
+        && status.infrastructure_failures == status.cycles.failed
+        && !(has_failed_check && status.cycles.succeeded > 0);
+    let reason = if is_infrastructure { reason::INFRASTRUCTURE_ERROR } else { reason };
+    let (reason, message) = match monitor::longest_gap(plan, status) {
+        Some(gap) if gap.is_long && reason == reason::CRITERIA_MET => {
+            (reason::INCONCLUSIVE, format!("{}; {message}", gap.message))
+        }
+        Some(gap) => (reason, format!("{message}; {}", gap.message)),
+        None => (reason, message),
+    };
+    let message = monitor::without_samples(plan, status).iter().take(5).fold(message, |message, name| {
+        format!("{message}; warning: monitor {name} had no sample, so check its query or selector")
+    });
+    let message = match (status.cycles_without_overlap, status.cycles.completed) {
+        (0, _) => message,
+        (missed, all) => format!("{message}; in {missed} of {all} cycles, a fault overlapped no step (NoOverlap)"),
+    };
+    let untested = faults::find_untested(plan, status);
+    let names = untested.iter().take(5).map(|fault| fault.name.as_str()).collect::<Vec<_>>().join(", ");
+    let (reason, message) = match untested.first() {
+        Some(fault) if fault.is_required && reason == reason::CRITERIA_MET => {
+            (reason::INCONCLUSIVE, format!("no cycle has tested these faults: {names}; {message}"))
+        }
+        Some(_) => (reason, format!("{message}; no cycle has tested these faults: {names}")),
+        None => (reason, message),
+    };
+    let (reason, message) =
+        loads::notes(plan, status).into_iter().fold((reason, message), |(reason, message), note| {
+            if note.prevents_success && reason == reason::CRITERIA_MET {
+                (reason::INCONCLUSIVE, format!("{}; {message}", note.message))
+            } else {
+                (reason, format!("{message}; {}", note.message))
+            }
+        });
+    apply_checks(reason, message, status)
+}
+
+/// Combines the verdict on the cycles with the results of the checks. The worse one counts, and comes first in the message.
+fn apply_checks(reason: &'static str, message: String, status: &RunState) -> (&'static str, String) {
+    let results = status.check_results();
+    let with = |outcome| results.iter().filter(|it| it.status.outcome == outcome).collect::<Vec<_>>();
+    let (failed, inconclusive) = (with(Outcome::Failed), with(Outcome::Inconclusive));
+    let explain = |CheckResult { status, .. }: &CheckResult, verb: &str| {
+        format!("check {} {verb}: {}", status.name, status.message)
+    };
+    let accepted: Vec<&str> = results.iter().filter(|it| it.evidence.accepted).map(|it| &*it.status.name).collect();
+    let accepted =
+        if accepted.is_empty() { String::new() } else { format!(" (accepted regressions: {})", accepted.join(", ")) };
+    let counts = format!("{} of {} checks succeeded{accepted}", with(Outcome::Succeeded).len(), results.len());
+    let undecided = inconclusive.iter().find(|it| !checks::lacks_baseline(&it.evidence, status));
+    let (reason, cause) = match (reason, failed.first(), undecided, inconclusive.first()) {
+        _ if results.is_empty() => return (reason, message),
+        (reason::CRITERIA_MET | reason::INCONCLUSIVE, Some(check), ..) => {
+            (reason::CRITERIA_NOT_MET, explain(check, "failed"))
+        }
+        (reason::CRITERIA_MET, _, Some(check), _) => (reason::INCONCLUSIVE, explain(check, "is inconclusive")),
+        (reason::CRITERIA_MET, .., Some(check)) => (reason::NO_BASELINE, explain(check, "is inconclusive")),
+        _ => return (reason, format!("{message}; {counts}")),
+    };
+    (reason, format!("{cause}; {counts}; {message}"))
+}
+
+fn evaluate_criteria(plan: &Plan, status: &RunState) -> (&'static str, String) {
+    let counts = &status.cycles;
+    let (passed, trials) = (u64::from(counts.succeeded), trials(status));
+    let mut summary = format!("{} of {} cycles succeeded", counts.succeeded, counts.completed);
+    if counts.failures_during_faults > 0 {
+        summary = format!("{summary}, {} failed during a fault", counts.failures_during_faults);
+    }
+    if counts.succeeded == 0 && counts.failed == 0 {
+        let cause = status.recent_cycles.last().map(|cycle| format!("; cycle {}: {}", cycle.number, cycle.reason));
+        return (reason::INCONCLUSIVE, format!("no cycle succeeded or failed{}", cause.unwrap_or_default()));
+    }
+    let Some(required) = plan.criteria.min_success_rate else {
+        return if counts.failed > 0 {
+            (reason::CRITERIA_NOT_MET, format!("{summary}; all cycles must succeed{}", describe_last_failure(status)))
+        } else if counts.inconclusive > 0 {
+            (reason::INCONCLUSIVE, format!("{summary}, {} inconclusive; all cycles must succeed", counts.inconclusive))
+        } else {
+            (reason::CRITERIA_MET, summary)
+        };
+    };
+    let Some(confidence) = plan.criteria.confidence else {
+        return if rate(passed, trials).is_some_and(|rate| rate >= required) {
+            (reason::CRITERIA_MET, format!("{summary}; the required success rate is {required}"))
+        } else {
+            let last = describe_last_failure(status);
+            (reason::CRITERIA_NOT_MET, format!("{summary}; the required success rate is {required}{last}"))
+        };
+    };
+    let summary = format!("{summary}: {} at {confidence} confidence", status.success_rate);
+    match rate_verdict(plan, passed, trials, required, confidence) {
+        Verdict::Passed => (reason::CRITERIA_MET, format!("{summary}; the required success rate is {required}")),
+        Verdict::Failed => (
+            reason::CRITERIA_NOT_MET,
+            format!("{summary}; the required success rate is {required}{}", describe_last_failure(status)),
+        ),
+        Verdict::Inconclusive => (
+            reason::INCONCLUSIVE,
+            format!("{summary}; more cycles are needed to confirm the required success rate of {required}"),
+        ),
+    }
+}
+
+/// Evaluates the criteria before the last cycle. Returns `None` if the run must continue.
+pub(super) fn evaluate_early(plan: &Plan, status: &RunState) -> Option<(&'static str, String)> {
+    if trials(status) == 0 {
+        return None;
+    }
+    let is_settled = plan.criteria.early_stop != EarlyStop::Never
+        && (checks::has_final_failure(plan, status) || is_settled_by_cycles(plan, status));
+    is_settled.then(|| {
+        let (reason, message) = evaluate(plan, status);
+        (reason, format!("{message}; ended early, because the verdict is settled"))
+    })
+}
+
+/// Returns whether the outcomes of the completed cycles determine the verdict.
+fn is_settled_by_cycles(plan: &Plan, status: &RunState) -> bool {
+    let (reason, _) = evaluate_criteria(plan, status);
+    // Each further cycle can fail a check, meet a coverage condition, inject a missing fault, lose a worker, or reduce the share of the run during
+    // which a monitor was failing.
+    let is_open = !plan.criteria.checks.is_empty()
+        || !plan.loads.is_empty()
+        || faults::find_untested(plan, status).iter().any(|fault| fault.is_required)
+        || monitor::longest_gap(plan, status).is_some_and(|gap| gap.is_long)
+        || status.check_results().iter().any(|it| it.status.outcome != Outcome::Succeeded);
+    match plan.criteria.early_stop {
+        _ if is_open && reason != reason::CRITERIA_NOT_MET => false,
+        // The sequential test can be evaluated after each cycle.
+        EarlyStop::Sequential => reason != reason::INCONCLUSIVE,
+        _ => settled_reason(plan, status) == Some(reason),
+    }
+}
+
+/// Returns the reason of the verdict if the outcomes of the remaining cycles can't change it.
+fn settled_reason(plan: &Plan, status: &RunState) -> Option<&'static str> {
+    let (passed, trials) = (u64::from(status.cycles.succeeded), trials(status));
+    let Some(required) = plan.criteria.min_success_rate else {
+        return (status.cycles.failed > 0).then_some(reason::CRITERIA_NOT_MET);
+    };
+    let remaining = u64::from(plan.cycles?.saturating_sub(status.cycles.completed));
+    let Some(confidence) = plan.criteria.confidence else {
+        let reaches = |passed, trials| rate(passed, trials).is_some_and(|rate| rate >= required);
+        let (worst, best) = (reaches(passed, trials + remaining), reaches(passed + remaining, trials + remaining));
+        let reason = if worst { reason::CRITERIA_MET } else { reason::CRITERIA_NOT_MET };
+        return (worst == best).then_some(reason);
+    };
+    Some(match soak_analysis::settled_verdict(passed, trials, remaining, required, confidence)? {
+        Verdict::Passed => reason::CRITERIA_MET,
+        Verdict::Failed => reason::CRITERIA_NOT_MET,
+        Verdict::Inconclusive => reason::INCONCLUSIVE,
+    })
+}
+
+/// Compares the success rate with the required one. The error rate of the test holds for the number of times that `earlyStop`
+/// evaluates it.
+fn rate_verdict(plan: &Plan, passed: u64, trials: u64, required: f64, confidence: f64) -> Verdict {
+    match plan.criteria.early_stop {
+        EarlyStop::Sequential => soak_analysis::anytime_verdict(passed, trials, required, confidence),
+        EarlyStop::Never | EarlyStop::WhenSettled => {
+            soak_analysis::success_verdict(passed, trials, required, confidence)
+        }
+    }
+}
+
+/// Returns the interval that [`rate_verdict`] is based on.
+fn interval(plan: &Plan, passed: u64, trials: u64, confidence: f64) -> Option<Interval> {
+    match (plan.criteria.early_stop, plan.criteria.min_success_rate) {
+        (EarlyStop::Sequential, Some(required)) => {
+            soak_analysis::anytime_interval(passed, trials, required, confidence).filter(|_| trials > 0)
+        }
+        _ => soak_analysis::success_interval(passed, trials, confidence),
+    }
+}
+
+/// Describes the latest failed cycle in the status as the end of a message.
+pub(super) fn describe_last_failure(status: &RunState) -> String {
+    let last = status.recent_cycles.iter().rev().find(|cycle| cycle.outcome == Outcome::Failed);
+    last.map_or_else(String::new, |cycle| format!("; cycle {}: {}", cycle.number, cycle.reason))
+}
+
+/// Phase, reason and message of a finished run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FinalStatus {
+    pub phase: RunPhase,
+    pub reason: String,
+    pub message: String,
+}
+
+/// Returns the final status of a run whose termination is set.
+pub fn final_status(status: &RunState) -> FinalStatus {
+    let (reason, message) = final_message(status);
+    FinalStatus { phase: final_phase(status), reason, message }
+}
+
+/// Returns the final phase of a run whose termination is set.
+pub(super) fn final_phase(status: &RunState) -> RunPhase {
+    let termination = status.termination.as_ref().map_or("", |termination| termination.reason.as_str());
+    let is_restored = status.cleanup_failure.is_none() && status.unreverted_injections.is_empty();
+    match termination {
+        reason::ABORTED | reason::DELETED => RunPhase::Aborted,
+        reason::CRITERIA_MET | reason::DRY_RUN_SUCCEEDED if is_restored => RunPhase::Succeeded,
+        reason::INCONCLUSIVE | reason::NO_BASELINE if is_restored => RunPhase::Inconclusive,
+        _ => RunPhase::Failed,
+    }
+}
+
+/// Returns the reason and the message of a finished run.
+pub(super) fn final_message(status: &RunState) -> (String, String) {
+    let (mut reason, mut message) = status.termination.as_ref().map_or_else(
+        || (reason::INFRASTRUCTURE_ERROR.to_owned(), String::new()),
+        |termination| (termination.reason.clone(), termination.message.clone()),
+    );
+    let has_not_failed = [reason::CRITERIA_MET, reason::INCONCLUSIVE, reason::NO_BASELINE].contains(&reason.as_str());
+    if has_not_failed && final_phase(status) == RunPhase::Failed {
+        reason = if status.cleanup_failure.is_some() { reason::CLEANUP_FAILED } else { reason::LEFT_BEHIND }.into();
+    }
+    if let Some(failure) = &status.cleanup_failure {
+        message = format!("{message}; the cleanup failed: {}: {}", failure.reason, failure.message);
+    }
+    if !status.unreverted_injections.is_empty() {
+        message = format!("{message}; injections whose faults remain: {}", status.unreverted_injections.join(", "));
+    }
+    (reason, soak_api::text::cut(&message, 1_024))
+}
+
+/// Returns the number of cycles that succeeded or failed. Inconclusive cycles do not count.
+fn trials(status: &RunState) -> u64 {
+    u64::from(status.cycles.succeeded) + u64::from(status.cycles.failed)
+}
+
+fn without_transient(plan: &Plan, status: &RunState, confidence: f64) -> Option<(f64, f64, f64)> {
+    let transient = Some(u64::from(status.cycles.transient_failures)).filter(|count| *count > 0)?;
+    let (passed, trials) = (u64::from(status.cycles.succeeded), trials(status).saturating_sub(transient));
+    let interval = interval(plan, passed, trials, confidence)?;
+    Some((rate(passed, trials)?, interval.low, interval.high))
+}
+
+fn rate(passed: u64, trials: u64) -> Option<f64> {
+    #[expect(clippy::cast_precision_loss, reason = "a run has at most a million cycles")]
+    (trials > 0).then(|| passed as f64 / trials as f64)
+}

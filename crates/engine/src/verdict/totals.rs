@@ -1,0 +1,165 @@
+//! Adds a finished section to the totals of the run: counters, metrics and recent cycles.
+
+use std::collections::BTreeMap;
+
+use super::{checks, faults};
+use crate::{
+    Context, monitor,
+    run::{clusters, hold},
+    verdict,
+};
+use soak_analysis::Sketch;
+use soak_api::{
+    checkpoint::{
+        CycleSummary, MAX_LAST_OUTPUTS, MAX_METRICS, Metric, Outcome, OutputValue, RECENT_CYCLES, RunState,
+        SectionKind, SectionStatus, StepStatus,
+    },
+    names::event,
+    records::{CycleRecord, Environment, Measurement, RunRef},
+    text,
+};
+use soak_plan::{Effect, ObjectEventType, Plan, run::classify::is_infrastructure};
+
+/// Adds a section whose record is stored.
+pub(crate) fn add_section(plan: &Plan, section: SectionStatus, status: &mut RunState, context: &mut Context<'_>) {
+    let outcome = section.outcome.unwrap_or(Outcome::Inconclusive);
+    monitor::archive_section(plan, section.finished_at.unwrap_or(context.now), status, context);
+    match section.section {
+        SectionKind::Setup => {
+            status.setup_completed = outcome == Outcome::Succeeded;
+            let steps = section.phases.into_iter().flat_map(|phase| phase.steps);
+            status.setup_steps = steps.map(keep_readable_fields).collect();
+            if !status.setup_completed && status.termination.is_none() {
+                let failure = section.failure.unwrap_or_default();
+                crate::run::terminate(
+                    status,
+                    soak_api::names::reason::SETUP_FAILED,
+                    &format!("the setup failed: {}: {}", failure.reason, failure.message),
+                    context,
+                );
+            }
+        }
+        SectionKind::Cleanup => {
+            status.cleanup_completed = true;
+            status.cleanup_failure = section.failure;
+        }
+        SectionKind::Cycle => add_cycle(plan, &section, outcome, status, context),
+    }
+}
+
+/// Removes what expressions can't read, because the status keeps the step until the end of the run.
+fn keep_readable_fields(StepStatus { name, outputs, state, attempt, reason, exit_code, .. }: StepStatus) -> StepStatus {
+    StepStatus { name, outputs, state, attempt, reason, exit_code, ..StepStatus::default() }
+}
+
+fn add_cycle(plan: &Plan, section: &SectionStatus, outcome: Outcome, status: &mut RunState, context: &mut Context<'_>) {
+    let Some(digest) = context.observations.record.digest().map(str::to_owned) else { return };
+    let counts = &mut status.cycles;
+    counts.completed += 1;
+    match outcome {
+        Outcome::Succeeded => {
+            counts.succeeded += 1;
+            counts.consecutive_failures = 0;
+        }
+        Outcome::Failed => {
+            counts.failed += 1;
+            counts.consecutive_failures += 1;
+            counts.transient_failures += u32::from(section.failure.as_ref().is_some_and(|failure| failure.transient));
+            counts.failures_during_faults +=
+                u32::from(section.failure.as_ref().is_some_and(|it| it.injection.is_some()));
+        }
+        Outcome::Inconclusive => counts.inconclusive += 1,
+    }
+    let infrastructure_failure =
+        section.failure.as_ref().filter(|it| outcome == Outcome::Failed && is_infrastructure(it));
+    status.infrastructure_failures += u32::from(infrastructure_failure.is_some());
+    status.failing_since = match (infrastructure_failure, status.recent_cycles.last()) {
+        (Some(_), None) => Some(section.started_at),
+        (Some(failure), Some(last)) if last.reason.starts_with(&format!("{}: ", failure.reason)) => {
+            status.failing_since
+        }
+        _ => None,
+    };
+    let finished = section.finished_at.unwrap_or(context.now);
+    if status.recent_cycles.len() >= RECENT_CYCLES {
+        status.recent_cycles.remove(0);
+    }
+    status.recent_cycles.push(CycleSummary {
+        number: section.cycle,
+        outcome,
+        reason: section.failure.as_ref().map_or_else(String::new, |failure| {
+            text::cut(&format!("{}: {}", failure.reason, failure.message), text::MESSAGE)
+        }),
+        started_at: section.started_at,
+        duration_milliseconds: (finished - section.started_at).num_milliseconds().max(0),
+        digest,
+    });
+    if outcome == Outcome::Succeeded {
+        status.succeeded_at = Some(finished);
+    }
+    status.last_outputs = numeric_outputs(section).take(MAX_LAST_OUTPUTS).collect();
+    // The intervals take too long to compute them in each decision.
+    status.success_rate = verdict::format_success_rate(plan, status);
+    let measurements = measure(section);
+    // The status of each load has its latencies, with a higher precision.
+    let is_latency = |metric: &str| metric.starts_with("loads.") && metric.ends_with(".latency");
+    let summarized = measurements.iter().filter(|it| !it.values.is_empty() && !is_latency(&it.metric));
+    summarized.for_each(|it| record_metric(status, it));
+    faults::count_tested(plan, section, status);
+    checks::add_cycle(plan, section, &measurements, status, context);
+    clusters::swap_roles(plan, outcome, status, context);
+    apply_retention(plan, section.cycle, outcome, status, context);
+    status.next_cycle_at = Some(finished + plan.cooldown.as_chrono());
+    if outcome == Outcome::Failed {
+        hold::start(plan, section.cycle, status, context);
+    }
+    if outcome == Outcome::Succeeded {
+        // A constant message lets Kubernetes combine the events of a long run into a series.
+        context.emit_event(ObjectEventType::Normal, event::CYCLE_SUCCEEDED, "Cycle succeeded");
+    }
+}
+
+fn numeric_outputs(cycle: &SectionStatus) -> impl Iterator<Item = (String, f64)> {
+    cycle.phases.iter().flat_map(|phase| &phase.steps).flat_map(|step| {
+        step.outputs.iter().filter_map(|(name, value)| {
+            let number =
+                if let OutputValue::Bool(is_true) = value { f64::from(*is_true) } else { value.as_number()? };
+            number.is_finite().then(|| (text::cut(&format!("{}.{name}", step.name), 160), number))
+        })
+    })
+}
+
+/// Returns the measurements of a finished cycle. They come from its record, so that reports have the same ones.
+fn measure(cycle: &SectionStatus) -> Vec<Measurement> {
+    CycleRecord::from_status(&RunRef::default(), cycle, &BTreeMap::new(), &Environment::default()).measurements()
+}
+
+fn record_metric(status: &mut RunState, Measurement { metric: name, values, .. }: &Measurement) {
+    let name = text::cut(name, 160);
+    let metric = match status.metrics.iter().position(|metric| metric.name == name) {
+        Some(index) => &mut status.metrics[index],
+        None if status.metrics.len() < MAX_METRICS => status.metrics.push_mut(Metric { name, sketch: String::new() }),
+        None => return,
+    };
+    // A sketch that can't be parsed starts again. The records of the cycles still have all values.
+    let mut sketch: Sketch = metric.sketch.parse().unwrap_or_default();
+    sketch.merge(&values.iter().copied().collect());
+    metric.sketch = sketch.to_string();
+}
+
+/// Requests the deletion of records that exceed the retention. An object store keeps all records.
+fn apply_retention(plan: &Plan, cycle: u32, outcome: Outcome, status: &mut RunState, context: &mut Context<'_>) {
+    if plan.max_pending_records.is_some() {
+        return;
+    }
+    let (stored, limit) = match outcome {
+        Outcome::Succeeded => (&mut status.records.succeeded, plan.retention.succeeded),
+        Outcome::Failed | Outcome::Inconclusive => (&mut status.records.failed, plan.retention.failed),
+    };
+    stored.push(cycle);
+    let excess = stored.len().saturating_sub(usize::try_from(limit).unwrap_or(usize::MAX));
+    let dropped: Vec<u32> = stored.drain(..excess).collect();
+    if !dropped.is_empty() {
+        context.request(Effect::DeleteRecords(dropped));
+    }
+}

@@ -1,0 +1,154 @@
+//! Programs of the operator's image that run in other pods. The node helper pauses the processes of a container, sends signals to them, or
+//! blocks the traffic of a pod. [`artifacts`] prints the files of a step. The workers of loads are in [`soak_load`].
+//!
+//! These programs are part of the operator's binary, so that one image is enough. The node helper does not use the Kubernetes API: its
+//! arguments name a container, an action and a deadline. The helper reverts its fault even if the operator is down, and succeeds only after
+//! it has confirmed this. If a helper is killed, another one reverts the fault ([`HelperMode::Undo`]) without any state of the first.
+
+mod action;
+pub mod artifacts;
+mod lifecycle;
+mod network;
+mod partition;
+mod prefix;
+mod process_scope;
+mod resolv;
+mod signals;
+mod stress;
+
+use std::{path::PathBuf, process::ExitCode};
+
+use chrono::{DateTime, Utc};
+use clap::{Args, Subcommand, ValueEnum};
+
+pub use action::HelperAction;
+pub use prefix::Prefix;
+pub use stress::Stress;
+
+/// Path of the binary in the operator's image.
+pub const PROGRAM: &str = "/soak-operator";
+
+/// Exit code of a helper.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExitStatus {
+    /// The fault was reverted. For [`HelperMode::Check`]: the fault is active.
+    Success = 0,
+    /// The fault may still exist. For [`HelperMode::Check`]: the fault is not active.
+    Failure = 1,
+    /// The container no longer exists, and neither does the fault.
+    TargetMissing = 3,
+    /// The fault was not injected.
+    NotStarted = 4,
+    /// The fault was reverted early, because the helper was stopped or another client removed the fault.
+    Interrupted = 5,
+    /// The fault was injected, and then ended with its container.
+    TargetLost = 6,
+}
+
+impl ExitStatus {
+    /// Returns the status that an exit code stands for.
+    pub fn from_code(code: i32) -> Self {
+        // `clap` exits with this code if the arguments are invalid.
+        if code == 2 {
+            return Self::NotStarted;
+        }
+        let known = [Self::Success, Self::TargetMissing, Self::NotStarted, Self::Interrupted, Self::TargetLost];
+        known.into_iter().find(|status| *status as i32 == code).unwrap_or(Self::Failure)
+    }
+}
+
+impl From<ExitStatus> for ExitCode {
+    fn from(status: ExitStatus) -> Self {
+        Self::from(status as u8)
+    }
+}
+
+#[derive(Clone, Debug, Subcommand)]
+pub enum Command {
+    /// Change the processes or the network of a container on this node.
+    #[command(hide = true)]
+    NodeHelper(NodeHelper),
+    /// Use CPU, memory or disk.
+    #[command(hide = true)]
+    Stress(Stress),
+    /// Print the files that a step leaves behind.
+    #[command(hide = true)]
+    Artifacts(artifacts::Artifacts),
+    /// Send a part of a load.
+    #[command(hide = true)]
+    Load { config: PathBuf },
+    /// Copy this program to a file.
+    #[command(hide = true)]
+    Install { path: PathBuf },
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum HelperMode {
+    /// Inject the fault, keep it for its duration, and revert it.
+    #[default]
+    Make,
+    /// Check whether the fault is active.
+    Check,
+    /// Revert the fault of another helper.
+    Undo,
+}
+
+/// Arguments of the node helper.
+#[derive(Clone, Debug, Args)]
+pub struct NodeHelper {
+    /// Mode of the helper.
+    #[arg(long, value_enum, default_value_t)]
+    pub act: HelperMode,
+    /// UID of the pod.
+    #[arg(long)]
+    pub pod: String,
+    /// ID of the container, with or without the prefix of the runtime.
+    #[arg(long)]
+    pub container: String,
+    /// Unique name of the fault.
+    #[arg(long)]
+    pub key: String,
+    /// Time after which the fault is not injected.
+    #[arg(long)]
+    pub not_after: Option<DateTime<Utc>>,
+    /// Time at which the fault is reverted at the latest.
+    #[arg(long)]
+    pub until: Option<DateTime<Utc>>,
+    /// Duration of the fault in milliseconds.
+    #[arg(long = "for-ms")]
+    pub duration_ms: Option<u64>,
+    #[command(subcommand)]
+    pub action: HelperAction,
+}
+
+/// Runs a program.
+pub fn main(command: Command) -> ExitCode {
+    match command {
+        Command::NodeHelper(helper) => block_on(lifecycle::run(&helper)),
+        Command::Stress(stress) => block_on(stress.run()),
+        Command::Artifacts(artifacts) => block_on(artifacts.run()),
+        Command::Load { config } => soak_load::main(&config),
+        Command::Install { path } => soak_load::install(&path),
+    }
+}
+
+fn block_on(program: impl Future<Output = impl Into<ExitCode>>) -> ExitCode {
+    match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+        Ok(runtime) => runtime.block_on(program).into(),
+        Err(error) => {
+            eprintln!("failed to start the runtime: {error}");
+            ExitStatus::NotStarted.into()
+        }
+    }
+}
+
+/// Parses the command of a container.
+pub fn parse_command(arguments: &serde_json::Value) -> Result<Command, clap::Error> {
+    #[derive(clap::Parser)]
+    struct Program {
+        #[command(subcommand)]
+        command: Command,
+    }
+    let arguments = arguments.as_array().into_iter().flatten().filter_map(serde_json::Value::as_str);
+    <Program as clap::Parser>::try_parse_from(arguments).map(|program| program.command)
+}

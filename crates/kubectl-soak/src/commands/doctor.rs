@@ -1,0 +1,388 @@
+//! Diagnosis of runs that don't start. It changes nothing in the cluster, and needs no working operator.
+
+use std::{fmt::Write, process::ExitCode};
+
+use anstyle::AnsiColor;
+use k8s_openapi::api::{
+    apps::v1::Deployment,
+    authorization::v1::SubjectAccessReview,
+    core::v1::{Node, Pod, PodSpec, ResourceQuota},
+};
+use kube::{Api, ResourceExt, api::PostParams};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::{CliError, DataFormat, NO_VERDICT, get::clean, print_data, print_styled, verdict_code};
+use crate::{
+    cluster::{Cluster, ClusterError, list},
+    output::advice,
+};
+use soak_api::{
+    ConditionStatus, SoakRun, SoakSchedule,
+    checkpoint::RunPhase,
+    names::{GROUP, condition_type, label, reason},
+    status::condition,
+};
+use soak_expr::parse_quantity;
+use soak_limits::clock;
+use soak_net::cluster::{
+    access::{Permission, missing_permissions},
+    error::{ApiFailure, Class},
+};
+
+/// Label of the operator's Deployment and pods, which doesn't depend on the name of the release.
+const OPERATOR: &str = "app.kubernetes.io/part-of=soak-operator";
+/// Time in which a working operator writes the first status of a run.
+const REACTION_SECONDS: i64 = 10;
+/// Reasons of steps whose pods can't start.
+const START_FAILURES: [&str; 7] = [
+    reason::IMAGE_PULL_BACK_OFF,
+    reason::INVALID_IMAGE_NAME,
+    reason::ERR_IMAGE_NEVER_PULL,
+    reason::CREATE_CONTAINER_CONFIG_ERROR,
+    reason::UNSCHEDULABLE,
+    reason::QUOTA_EXCEEDED,
+    reason::WEBHOOK_UNAVAILABLE,
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+enum State {
+    Healthy,
+    Problem,
+    /// The check was not possible, for example without a permission.
+    Unknown,
+}
+
+/// Result of a check.
+#[derive(Debug, Serialize)]
+struct Finding {
+    check: &'static str,
+    state: State,
+    message: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fix: Option<String>,
+}
+
+impl Finding {
+    fn new(state: State, message: impl Into<String>) -> Self {
+        Self { check: "", state, message: message.into(), fix: None }
+    }
+
+    fn problem(message: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self { fix: Some(fix.into()), ..Self::new(State::Problem, message) }
+    }
+
+    /// Returns a problem with the documented fix for its reason.
+    fn with_reason(subject: &str, reason: &str, message: &str) -> Self {
+        Self { fix: advice::fix(reason), ..Self::new(State::Problem, format!("{subject}: {reason}: {message}")) }
+    }
+}
+
+type Findings = Result<Vec<Finding>, ClusterError>;
+
+/// Checks the cluster and one run, or all runs and schedules of the namespace. The exit code shows whether there is a problem.
+pub async fn doctor(cluster: &Cluster, run: Option<&str>, format: Option<DataFormat>) -> Result<ExitCode, CliError> {
+    let runs = match run {
+        Some(name) => cluster.get_run(name).await.map(|run| vec![run]),
+        None => cluster.list_runs("").await,
+    };
+    let mut checks = Vec::new();
+    match runs {
+        Err(ClusterError::Api(failure)) if failure.is_not_found() => {
+            checks.push(("operator", Ok(vec![Finding::problem("The CRDs are not installed", "Install the chart")])));
+        }
+        Err(error) => return Err(error.into()),
+        Ok(runs) => {
+            checks.push(("operator", check_operator(cluster, &runs).await));
+            checks.push(("permissions", check_permissions(cluster).await));
+            checks.push(("nodes", check_nodes(cluster).await));
+            checks.push(("quotas", check_quotas(cluster).await));
+            checks.push(("admission", check_admission(cluster).await));
+            checks.push(("runs", Ok(check_runs(&runs))));
+            if run.is_none() {
+                checks.push(("schedules", check_schedules(cluster).await));
+            }
+        }
+    }
+    let mut findings = Vec::new();
+    for (check, result) in checks {
+        let found = result.unwrap_or_else(|error| vec![Finding::new(State::Unknown, format!("Not checked: {error}"))]);
+        findings.extend(found.into_iter().map(|finding| Finding { check, ..finding }));
+    }
+    match format {
+        Some(format) => print_data(&findings, format)?,
+        None => print_styled(&format_findings(&findings))?,
+    }
+    Ok(if findings.iter().any(|it| it.state == State::Problem) { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}
+
+fn format_findings(findings: &[Finding]) -> String {
+    let mut text = String::new();
+    for Finding { check, state, message, fix } in findings {
+        let style = match state {
+            State::Healthy => AnsiColor::Green.on_default(),
+            State::Problem => AnsiColor::Red.on_default(),
+            State::Unknown => AnsiColor::Yellow.on_default(),
+        };
+        // Writing to a string doesn't fail.
+        let _ = writeln!(text, "{style}{state:?}{style:#}  {check:11}  {}", clean(message));
+        if let Some(fix) = fix {
+            let _ = writeln!(text, "{:22}Fix: {}", "", clean(fix));
+        }
+    }
+    text
+}
+
+fn or_healthy(problems: impl IntoIterator<Item = Finding>, message: &str) -> Vec<Finding> {
+    let problems: Vec<Finding> = problems.into_iter().collect();
+    if problems.is_empty() { vec![Finding::new(State::Healthy, message)] } else { problems }
+}
+
+fn pod_spec(deployment: &Deployment) -> Option<&PodSpec> {
+    deployment.spec.template.spec.as_ref()
+}
+
+fn watches(operator: &Deployment, namespace: &str) -> bool {
+    let containers = pod_spec(operator).into_iter().flat_map(|spec| &spec.containers);
+    let variable = containers.flat_map(|it| it.env.iter().flatten()).find(|it| it.name == "SOAK_WATCH_NAMESPACE");
+    variable.and_then(|it| it.value.as_deref()).is_none_or(|watched| watched.is_empty() || watched == namespace)
+}
+
+async fn check_operator(cluster: &Cluster, runs: &[SoakRun]) -> Findings {
+    let namespace = cluster.namespace();
+    let mut operators = Vec::new();
+    for deployment in list::<Deployment>(&Api::all(cluster.client()), OPERATOR).await? {
+        // Tenants can set the label, but they can't grant permissions in the whole cluster.
+        let access = json!({"verb": "get", "group": "apiextensions.k8s.io", "resource": "customresourcedefinitions"});
+        if watches(&deployment, namespace) && is_allowed(cluster, &deployment, access).await? {
+            operators.push(deployment);
+        }
+    }
+    let none = format!("No Deployment of the operator watches namespace {namespace}");
+    let finding = match &operators[..] {
+        [operator] => check_deployment(cluster, operator).await?,
+        [] if runs.iter().any(|run| run.status.as_ref().is_some_and(|status| status.attempt > 0)) => {
+            Finding::new(State::Unknown, format!("{none}; the operator was removed, or runs outside the cluster"))
+        }
+        [] => Finding::problem(none, "Install the chart, or change its value `watchNamespace`"),
+        several => Finding::problem(
+            format!("{} Deployments of the operator watch namespace {namespace}", several.len()),
+            "Set a different `watchNamespace` in each release",
+        ),
+    };
+    Ok(vec![finding])
+}
+
+/// Checks that an operator is ready, and that it can act in the namespace of the runs.
+async fn check_deployment(cluster: &Cluster, operator: &Deployment) -> Result<Finding, ClusterError> {
+    let (name, namespace, tenant) =
+        (operator.name_any(), operator.namespace().unwrap_or_default(), cluster.namespace());
+    let title = format!("Deployment {namespace}/{name}");
+    if operator.status.as_ref().and_then(|status| status.ready_replicas).unwrap_or(0) == 0 {
+        let pods: Vec<Pod> = list(&Api::namespaced(cluster.client(), &namespace), OPERATOR).await.unwrap_or_default();
+        let cause = pods.iter().find_map(waiting_cause).map(|cause| format!(": {cause}")).unwrap_or_default();
+        let fix = format!("Read `kubectl describe deployments,pods -n {namespace} -l {OPERATOR}`");
+        return Ok(Finding::problem(format!("{title} has no ready pod{cause}"), fix));
+    }
+    let account = service_account(operator);
+    let access = json!({"verb": "impersonate", "resource": "serviceaccounts", "namespace": tenant});
+    if is_allowed(cluster, operator, access).await? {
+        return Ok(Finding::new(State::Healthy, format!("{title} is ready and can act in namespace {tenant}")));
+    }
+    Ok(Finding::problem(
+        format!("{title} can't impersonate the service accounts of namespace {tenant}"),
+        format!(
+            "kubectl create rolebinding {name} -n {tenant} --clusterrole={name}-tenant --serviceaccount={namespace}:{account}"
+        ),
+    ))
+}
+
+fn service_account(deployment: &Deployment) -> &str {
+    pod_spec(deployment).and_then(|spec| spec.service_account_name.as_deref()).unwrap_or("default")
+}
+
+/// Returns whether the service account of a Deployment has a permission.
+async fn is_allowed(cluster: &Cluster, deployment: &Deployment, access: Value) -> Result<bool, ClusterError> {
+    let namespace = deployment.namespace().unwrap_or_default();
+    let review = json!({"spec": {
+        "user": format!("system:serviceaccount:{namespace}:{}", service_account(deployment)),
+        "groups": ["system:authenticated", "system:serviceaccounts", format!("system:serviceaccounts:{namespace}")],
+        "resourceAttributes": access,
+    }});
+    let review: SubjectAccessReview = serde_json::from_value(review).map_err(kube::Error::SerdeError)?;
+    let review = Api::all(cluster.client()).create(&PostParams::default(), &review).await?;
+    Ok(review.status.is_some_and(|status| status.allowed))
+}
+
+/// Returns why a pod has no node, or why one of its containers doesn't run.
+fn waiting_cause(pod: &Pod) -> Option<String> {
+    let status = pod.status.as_ref()?;
+    let mut containers = status.container_statuses.iter().flatten();
+    let waiting = containers.find_map(|it| it.state.as_ref()?.waiting.as_ref()?.message.clone());
+    waiting.or_else(|| status.conditions.iter().flatten().find(|it| it.type_ == "PodScheduled")?.message.clone())
+}
+
+/// Checks the permissions of the user. The status of a run names those that its service account needs.
+async fn check_permissions(cluster: &Cluster) -> Findings {
+    let runs = ["create", "get", "list", "watch", "patch"].map(|verb| (verb, GROUP, "soakruns"));
+    let records = ["get", "list"].map(|verb| (verb, "", "configmaps"));
+    let permission = |(verb, group, resource)| Permission::new(verb, group, resource, Some(cluster.namespace()));
+    let required: Vec<Permission> = runs.into_iter().chain(records).map(permission).collect();
+    let missing = missing_permissions(&cluster.client(), &required).await?;
+    let missing = missing.iter().map(Permission::to_string).collect::<Vec<_>>().join(", ");
+    let problem = (!missing.is_empty())
+        .then(|| Finding::problem(format!("You cannot {missing}"), "Ask for a Role with these permissions"));
+    Ok(or_healthy(problem, "You can start runs and read their records"))
+}
+
+async fn check_nodes(cluster: &Cluster) -> Findings {
+    let nodes: Vec<Node> = list(&Api::all(cluster.client()), "").await?;
+    Ok(vec![diagnose_nodes(&nodes)])
+}
+
+/// Counts the nodes without taints. Kubernetes also taints nodes that are cordoned, not ready or short of resources.
+fn diagnose_nodes(nodes: &[Node]) -> Finding {
+    let taints = nodes.iter().filter_map(|node| {
+        let taint = node.spec.as_ref()?.taints.iter().flatten().find(|taint| taint.effect != "PreferNoSchedule")?;
+        Some(format!("; node {} has the taint {}", node.name_any(), taint.key))
+    });
+    let taints: Vec<String> = taints.collect();
+    let usable = nodes.len() - taints.len();
+    let message = format!("{usable} of {} nodes accept pods", nodes.len());
+    if usable > 0 {
+        return Finding::new(State::Healthy, message);
+    }
+    let examples: String = taints.into_iter().take(3).collect();
+    Finding::problem(message + &examples, "Add, repair or uncordon a node, or add tolerations to the pods of the steps")
+}
+
+async fn check_quotas(cluster: &Cluster) -> Findings {
+    // Runs need no other resources, whose quota is often zero on purpose.
+    let is_needed = |resource: &str| {
+        let name = resource.trim_start_matches("count/").trim_start_matches("requests.").trim_start_matches("limits.");
+        ["pods", "configmaps", "cpu", "memory", "ephemeral-storage"].contains(&name) || name.ends_with(GROUP)
+    };
+    let mut problems = Vec::new();
+    for quota in list::<ResourceQuota>(&cluster.api(), "").await? {
+        let Some(status) = &quota.status else { continue };
+        for (resource, limit) in status.hard.iter().flatten().filter(|(resource, _)| is_needed(resource)) {
+            if let Some(used) = status.used.as_ref().and_then(|used| used.get(resource))
+                && let (Some(amount), Some(maximum)) = (parse_quantity(&used.0), parse_quantity(&limit.0))
+                && amount >= maximum
+            {
+                let message = format!("Quota {} is used up: {} of {} {resource}", quota.name_any(), used.0, limit.0);
+                problems.push(Finding::problem(message, "Increase the quota, or delete finished runs and unused pods"));
+            }
+        }
+    }
+    Ok(or_healthy(problems, "No quota for pods, runs or records is used up"))
+}
+
+/// Creates a pod in a server-side dry run, which calls all webhooks.
+async fn check_admission(cluster: &Cluster) -> Findings {
+    let restricted = json!({
+        "runAsNonRoot": true, "allowPrivilegeEscalation": false,
+        "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"},
+    });
+    let pod = json!({
+        "metadata": {"generateName": "soak-doctor-", "labels": {label::RUN: "doctor"}},
+        "spec": {"containers": [{"name": "step", "image": "sample", "securityContext": restricted}]},
+    });
+    let pod: Pod = serde_json::from_value(pod).map_err(kube::Error::SerdeError)?;
+    let created = cluster.api().create(&PostParams { dry_run: true, ..PostParams::default() }, &pod).await;
+    let finding = match created.map_err(ApiFailure::from) {
+        Ok(_) => Finding::new(State::Healthy, "The API server accepts a sample pod in a dry run"),
+        Err(ApiFailure { class: Class::NotFound | Class::NamespaceTerminating, message, .. }) => {
+            Finding::problem(message, "Select another namespace with --namespace")
+        }
+        Err(ApiFailure { class: Class::WebhookUnavailable, message, .. }) => {
+            Finding::with_reason("Sample pod", reason::WEBHOOK_UNAVAILABLE, &message)
+        }
+        // The pods of steps have other images, resources and creators, so a policy may accept them.
+        Err(failure) => Finding::new(State::Unknown, format!("The API server rejects a sample pod: {failure}")),
+    };
+    Ok(vec![finding])
+}
+
+/// Checks the active runs and the latest one. Problems of earlier runs may no longer exist.
+fn check_runs(runs: &[SoakRun]) -> Vec<Finding> {
+    let latest = runs.iter().filter_map(ResourceExt::creation_timestamp).max();
+    let is_current = |run: &&SoakRun| {
+        run.creation_timestamp() == latest
+            || run
+                .status
+                .as_ref()
+                .is_none_or(|status| !status.phase.is_final() || status.rerun_token != run.spec.rerun_token)
+    };
+    or_healthy(runs.iter().filter(is_current).filter_map(diagnose_run), "No run is blocked")
+}
+
+fn diagnose_run(run: &SoakRun) -> Option<Finding> {
+    let (name, status) = (run.name_any(), run.status.clone().unwrap_or_default());
+    if status.attempt == 0 || (status.phase.is_final() && status.rerun_token != run.spec.rerun_token) {
+        let age = clock::now().timestamp() - run.creation_timestamp()?.0.as_second();
+        let state = if age < REACTION_SECONDS { State::Unknown } else { State::Problem };
+        return Some(Finding::new(state, format!("{name}: no operator has started the run yet")));
+    }
+    if matches!(status.phase, RunPhase::Succeeded | RunPhase::Aborted) {
+        return None;
+    }
+    let mut steps = status.current_section.iter().flat_map(|section| &section.phases).flat_map(|phase| &phase.steps);
+    if let Some(step) = steps.find(|step| START_FAILURES.contains(&step.reason.as_str())) {
+        return Some(Finding::with_reason(&format!("{name}, step {}", step.name), &step.reason, &step.message));
+    }
+    if let Some(cycle) = status.recent_cycles.last()
+        && let Some((reason, message)) = cycle.reason.split_once(": ")
+        && START_FAILURES.contains(&reason)
+    {
+        return Some(Finding::with_reason(&format!("{name}, cycle {}", cycle.number), reason, message));
+    }
+    let stalled = condition::find(&status.conditions, condition_type::STALLED);
+    let is_blocked = if status.phase.is_final() {
+        status.phase == RunPhase::Failed && verdict_code(&status) == NO_VERDICT
+    } else if let Some(stalled) = stalled.filter(|it| it.status == ConditionStatus::True) {
+        return Some(Finding::with_reason(&name, &stalled.reason, &stalled.message));
+    } else {
+        status.suspended_at.is_some() || (status.started_at.is_none() && status.reason != reason::VALIDATING)
+    };
+    is_blocked.then(|| Finding::with_reason(&name, &status.reason, &status.message))
+}
+
+async fn check_schedules(cluster: &Cluster) -> Findings {
+    let schedules: Vec<SoakSchedule> = list(&cluster.api(), "").await?;
+    let problems = schedules.iter().filter_map(|schedule| {
+        let name = schedule.name_any();
+        match schedule.status.as_ref().and_then(|status| condition::find(&status.conditions, condition_type::READY)) {
+            Some(ready) if ready.reason == reason::SCHEDULED => None,
+            Some(ready) if ready.status != ConditionStatus::Unknown => {
+                Some(Finding::new(State::Problem, format!("{name}: {}: {}", ready.reason, ready.message)))
+            }
+            _ => Some(Finding::new(State::Unknown, format!("{name}: no operator has validated the schedule yet"))),
+        }
+    });
+    Ok(or_healthy(problems, "No schedule is blocked"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_start_failures_have_fix() {
+        for reason in START_FAILURES {
+            assert!(advice::fix(reason).is_some(), "{reason}");
+        }
+    }
+
+    #[test]
+    fn one_node_without_taint_is_sufficient() {
+        let node = |effect: &str| -> Node {
+            let taints = json!([{"key": "node.kubernetes.io/unschedulable", "effect": effect}]);
+            serde_json::from_value(json!({"metadata": {"name": "a"}, "spec": {"taints": taints}})).unwrap()
+        };
+        assert_eq!(diagnose_nodes(&[node("NoSchedule"), node("PreferNoSchedule")]).state, State::Healthy);
+        assert_eq!(diagnose_nodes(&[]).state, State::Problem);
+        let expected = "0 of 1 nodes accept pods; node a has the taint node.kubernetes.io/unschedulable";
+        assert_eq!(diagnose_nodes(&[node("NoSchedule")]).message, expected);
+    }
+}

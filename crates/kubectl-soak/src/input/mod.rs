@@ -1,0 +1,7 @@
+//! Manifests and parameters that users pass to commands.
+//!
+//! This folder needs no cluster, and may use no command.
+
+pub(crate) mod manifest;
+pub(crate) mod parameters;
+pub(crate) mod schema;

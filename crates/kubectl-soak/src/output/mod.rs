@@ -1,0 +1,8 @@
+//! Text for terminals.
+//!
+//! This folder may use the reports, but no command.
+
+pub(crate) mod advice;
+pub(crate) mod screen;
+pub(crate) mod table;
+pub(crate) mod text;

@@ -1,0 +1,351 @@
+//! Parsed checks.
+
+use std::sync::Arc;
+
+use chrono::NaiveDate;
+use serde_json::Value;
+
+use super::{LoadPlan, PhasePlan, PlanError, thresholds::Scale};
+use crate::monitor::{MonitorPlan, RESOURCES, Source};
+use soak_analysis::Range;
+use soak_api::{
+    spec::criteria::{AcceptedRegression, Check, Statistic},
+    text,
+    unit::Unit,
+};
+
+/// Metric that stands for one check per phase.
+const ALL_PHASES: &str = "phases.*";
+/// Maximum length of the name of a metric in bytes.
+const MAX_METRIC_BYTES: usize = 200;
+
+/// Origin of the samples of a check.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MetricSource {
+    /// Outcomes of cycles.
+    Outcomes,
+    /// Durations of successful cycles.
+    Cycle,
+    /// Durations of a phase when it succeeds.
+    Phase(String),
+    Output {
+        step: String,
+        name: String,
+    },
+    Monitor(String),
+    /// One resource of the pods of a `podUsage` monitor.
+    Usage {
+        monitor: String,
+        resource: String,
+    },
+    /// Requests of a load: those with one name, or all.
+    Load {
+        load: String,
+        request: Option<String>,
+        figure: LoadFigure,
+    },
+}
+
+/// Part of the results of a load that a check reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoadFigure {
+    /// One sample per request, which is 1 if it has failed.
+    Outcomes,
+    /// One sample per request, in seconds.
+    Latency,
+    /// One sample per cycle, such as its rate.
+    PerCycle,
+}
+
+impl MetricSource {
+    /// Returns whether the step of an output selects the step with a path. `GROUP/*` selects all members of a parallel group, or all items of
+    /// a step with `forEach`.
+    pub fn selects(selector: &str, path: &str) -> bool {
+        selector
+            .strip_suffix('*')
+            .filter(|group| group.ends_with('/'))
+            .map_or(selector == path, |group| path.starts_with(group))
+    }
+
+    /// Returns the name of the monitor that takes the samples.
+    pub fn monitor(&self) -> Option<&str> {
+        match self {
+            Self::Monitor(monitor) | Self::Usage { monitor, .. } => Some(monitor),
+            _ => None,
+        }
+    }
+}
+
+/// Metric that exists in the run.
+#[derive(Clone, Debug)]
+pub struct MetricPlan {
+    pub name: String,
+    pub source: MetricSource,
+    pub unit: Unit,
+    /// Whether the operator takes the samples, so that their unit is certain.
+    has_fixed_unit: bool,
+}
+
+impl MetricPlan {
+    /// Returns whether the measurement with a name belongs to the metric.
+    pub fn includes(&self, measurement: &str) -> bool {
+        match (&self.source, split_output(measurement)) {
+            (MetricSource::Output { step, name }, Some((path, output))) => {
+                output == name && MetricSource::selects(step, path)
+            }
+            _ => measurement == self.name,
+        }
+    }
+}
+
+/// Returns the step and the output in the name of a metric.
+fn split_output(metric: &str) -> Option<(&str, &str)> {
+    metric.strip_prefix("steps.")?.rsplit_once(".outputs.")
+}
+
+/// Parsed accepted regression.
+#[derive(Clone, Debug)]
+pub struct AcceptedPlan {
+    pub reason: String,
+    /// Last day on which a run can start with this range.
+    pub until: NaiveDate,
+    pub range: Range,
+}
+
+/// Parsed check.
+#[derive(Clone, Debug)]
+pub struct CheckPlan {
+    pub name: String,
+    pub metric: MetricPlan,
+    /// Divisor of a ratio.
+    pub per: Option<MetricPlan>,
+    pub statistic: Statistic,
+    /// [Symbol](Unit::symbol) of the unit of the statistic.
+    pub unit: &'static str,
+    pub range: Range,
+    pub min_samples: u64,
+    pub accepted: Option<AcceptedPlan>,
+    /// Warning about a threshold that can mean something else than intended.
+    pub warning: Option<PlanError>,
+}
+
+/// Parts of a run that have metrics.
+#[derive(Clone, Copy)]
+pub(super) struct Metrics<'a> {
+    pub(super) phases: &'a [PhasePlan],
+    pub(super) loads: &'a [Arc<LoadPlan>],
+    pub(super) monitors: &'a [MonitorPlan],
+}
+
+impl Metrics<'_> {
+    /// Parses a check. The metric `phases.*` results in one check per phase.
+    pub(super) fn parse_check(self, check: &Check, path: &str) -> Result<Vec<CheckPlan>, PlanError> {
+        if check.metric != ALL_PHASES {
+            return Ok(vec![self.parse_single(check, check.name.clone(), &check.metric, path)?]);
+        }
+        let for_phase = |PhasePlan { name, .. }: &PhasePlan| {
+            self.parse_single(check, format!("{}/{name}", check.name), &format!("phases.{name}"), path)
+        };
+        self.phases.iter().map(for_phase).collect()
+    }
+
+    fn parse_single(self, check: &Check, name: String, metric: &str, path: &str) -> Result<CheckPlan, PlanError> {
+        let Check { name: _, metric: _, per, statistic, unit: explicit_unit, min, max, min_samples, accept } = check;
+        let invalid = |field: &str, problem: &str| PlanError::new(format!("{path}.{field}"), problem);
+        let mut metric = self.find(metric).map_err(|problem| invalid("metric", &problem))?;
+        if metric.has_fixed_unit && explicit_unit.is_some_and(|unit| unit != metric.unit) {
+            return Err(invalid("unit", &format!("must be {:?} or unset for {}", metric.unit, metric.name)));
+        }
+        metric.unit = explicit_unit.unwrap_or(metric.unit);
+        let per = per.as_deref().map(|per| self.find(per)).transpose().map_err(|problem| invalid("per", &problem))?;
+        if per.is_some() != (*statistic == Statistic::Ratio) {
+            return Err(invalid("per", "must be set for the statistic Ratio, and only for it"));
+        }
+        if let Some(problem) =
+            per.iter().chain([&metric]).find_map(|it| self.explain_unsupported(&it.source, *statistic))
+        {
+            return Err(invalid("statistic", problem));
+        }
+        let is_percentage = |threshold: &Value| threshold.as_str().is_some_and(|text| text.ends_with('%'));
+        let is_rate = matches!(statistic, Statistic::FailureRate | Statistic::TransientFailureRate | Statistic::Change);
+        let has_unit = per.is_none() && metric.unit != Unit::Number || *statistic == Statistic::GrowthPerHour;
+        let needs_percentage = is_rate || !has_unit && min.iter().chain(max).any(is_percentage);
+        let unit = if needs_percentage {
+            Unit::Fraction
+        } else if has_unit {
+            metric.unit
+        } else {
+            Unit::Number
+        };
+        let scale = Scale { unit, needs_percentage };
+        let range = scale.parse_range([min, max], Range { min: f64::NEG_INFINITY, max: f64::INFINITY }, path)?;
+        if let Some(problem) = self.explain_unreachable_max(&metric.source, *statistic, range.max) {
+            return Err(invalid("max", &problem));
+        }
+        let accepted =
+            accept.as_ref().map(|it| parse_accepted(it, range, scale, &format!("{path}.accept"))).transpose()?;
+        let is_certain =
+            is_rate || per.is_some() || explicit_unit.is_some() || metric.has_fixed_unit && metric.unit == Unit::Number;
+        let accepted_thresholds = accept.iter().flat_map(|it| [("accept.min", &it.min), ("accept.max", &it.max)]);
+        let mut thresholds =
+            [("min", min), ("max", max)].into_iter().chain(accepted_thresholds).filter(|_| !is_certain);
+        let warning =
+            thresholds.find_map(|(field, it)| Some(invalid(field, &scale.find_ambiguity(it.as_ref()?, &metric.name)?)));
+        let min_samples = min_samples.unwrap_or(statistic.min_samples()).into();
+        let (statistic, unit) = (*statistic, unit.symbol());
+        Ok(CheckPlan { name, metric, per, statistic, unit, range, min_samples, accepted, warning })
+    }
+
+    /// Returns the metric with a name, or why it doesn't exist.
+    fn find(self, name: &str) -> Result<MetricPlan, String> {
+        // The schema doesn't apply to templates, and `phases.*` repeats the name for each phase.
+        if name.len() > MAX_METRIC_BYTES {
+            return Err(format!("must have at most {MAX_METRIC_BYTES} bytes"));
+        }
+        let parts: Vec<&str> = name.splitn(3, '.').collect();
+        let output = split_output(name);
+        let monitor = |name| find_named("monitor", name, self.monitors.iter(), |it| &it.name);
+        let (source, fixed_unit) = match (&parts[..], output) {
+            (["loads", _, ..], _) => {
+                self.find_load(&name["loads.".len()..]).map(|it| (it, Some(Unit::from_name(name))))?
+            }
+            (["cycles"], _) => (MetricSource::Outcomes, Some(Unit::Number)),
+            (["cycle"], _) => (MetricSource::Cycle, Some(Unit::Seconds)),
+            (&["phases", phase], _) => {
+                find_named("phase", phase, self.phases.iter(), |it| &it.name)?;
+                (MetricSource::Phase(phase.into()), Some(Unit::Seconds))
+            }
+            (_, Some((step, output))) => {
+                let steps = self.phases.iter().flat_map(|phase| &phase.steps);
+                if !steps.clone().any(|it| MetricSource::selects(step, &it.path)) {
+                    find_named("step", step, steps, |it| &it.path)?;
+                }
+                (MetricSource::Output { step: step.into(), name: output.into() }, None)
+            }
+            (&["monitors", name], _) => {
+                let unit = match monitor(name)? {
+                    MonitorPlan { source: Source::Http(_), value: None, .. } => Some(Unit::Milliseconds),
+                    MonitorPlan { source: Source::PodUsage(_), value: None, .. } => Some(Unit::Bytes),
+                    _ => None,
+                };
+                (MetricSource::Monitor(name.into()), unit)
+            }
+            (&["monitors", name, resource], _) => {
+                if !matches!(monitor(name)?.source, Source::PodUsage(_)) {
+                    return Err(format!("must be monitors.{name}, because only podUsage monitors have resources"));
+                }
+                find_named("resource", resource, RESOURCES.iter(), |it| it)?;
+                let unit = if matches!(resource, "memory" | "disk") { Unit::Bytes } else { Unit::Number };
+                (MetricSource::Usage { monitor: name.into(), resource: resource.into() }, Some(unit))
+            }
+            _ => {
+                return Err("must be cycle, cycles, phases.NAME, phases.*, steps.NAME.outputs.OUTPUT, loads.NAME, \
+                            loads.NAME.latency, monitors.NAME or monitors.NAME.RESOURCE"
+                    .into());
+            }
+        };
+        let unit = fixed_unit.unwrap_or_else(|| Unit::from_name(name));
+        Ok(MetricPlan { name: name.into(), source, unit, has_fixed_unit: fixed_unit.is_some() })
+    }
+
+    /// Returns the source of a metric that starts with `loads.`, given the rest of its name.
+    fn find_load(self, name: &str) -> Result<MetricSource, String> {
+        let (subject, figure) = match name.rsplit_once('.') {
+            Some((subject, "latency")) => (subject, LoadFigure::Latency),
+            Some((subject, "rate" | "failureRate")) => (subject, LoadFigure::PerCycle),
+            _ => (name, LoadFigure::Outcomes),
+        };
+        let (load, request) = match subject.split_once('.') {
+            None => (subject, None),
+            Some((load, rest)) => {
+                let problem = || {
+                    format!(
+                        "must be loads.{load} or loads.{load}.requests.NAME, or end in .latency, .rate or .failureRate"
+                    )
+                };
+                (load, Some(rest.strip_prefix("requests.").ok_or_else(problem)?))
+            }
+        };
+        // Only a script knows the names of its requests.
+        if let (Some(http), Some(request)) =
+            (&find_named("load", load, self.loads.iter(), |it| &it.name)?.spec.http, request)
+        {
+            find_named("request", request, http.requests.iter(), |it| &it.name)?;
+        }
+        Ok(MetricSource::Load { load: load.into(), request: request.map(Into::into), figure })
+    }
+
+    /// Returns why a check of response times could not fail, even if the server never responds.
+    fn explain_unreachable_max(self, source: &MetricSource, statistic: Statistic, max: f64) -> Option<String> {
+        let is_limited = statistic.quantile().is_some() || [Statistic::Max, Statistic::Mean].contains(&statistic);
+        if let MetricSource::Load { load, figure: LoadFigure::Latency, .. } = source {
+            let timeout = self.loads.iter().find(|it| it.name == *load)?.request_timeout()?;
+            return (is_limited && max.is_finite() && max >= timeout.as_std().as_secs_f64())
+                .then(|| format!("must be below {timeout}, the http.timeout of load {load}"));
+        }
+        let monitor = self.monitors.iter().find(|monitor| Some(&*monitor.name) == source.monitor())?;
+        let is_duration = is_limited && matches!(monitor, MonitorPlan { source: Source::Http(_), value: None, .. });
+        let timeout = monitor.request_timeout().as_secs_f64() * 1_000.0;
+        (is_duration && max.is_finite() && max >= timeout).then(|| {
+            format!(
+                "must be below {timeout}ms, the timeout of monitor {}; the timeout is 90% of the monitor's interval, but at most 9s",
+                monitor.name
+            )
+        })
+    }
+
+    /// Returns why a statistic can't be computed from a metric.
+    fn explain_unsupported(self, source: &MetricSource, statistic: Statistic) -> Option<&'static str> {
+        use Statistic::{FailureRate, Ratio, TransientFailureRate};
+        let has_alerts = |name: &str| self.monitors.iter().any(|it| it.name == name && it.rules.len() > 1);
+        match (source, statistic) {
+            (MetricSource::Outcomes, FailureRate | TransientFailureRate)
+            | (MetricSource::Load { figure: LoadFigure::Outcomes, .. }, FailureRate) => None,
+            (MetricSource::Outcomes, _) => Some(
+                "must be FailureRate or TransientFailureRate for the metric cycles; the metric cycle has their durations",
+            ),
+            (MetricSource::Load { figure: LoadFigure::Outcomes, .. }, _) => Some(
+                "must be FailureRate for the requests of a load; add .latency or .rate to the metric for other statistics",
+            ),
+            (MetricSource::Load { figure: LoadFigure::Latency, .. }, Ratio) => {
+                Some("Ratio requires outputs or durations")
+            }
+            (MetricSource::Monitor(name), FailureRate) if has_alerts(name) => None,
+            (_, FailureRate) => Some("FailureRate requires the metric cycles, loads.NAME or a monitor with alerts"),
+            (_, TransientFailureRate) => Some("TransientFailureRate requires the metric cycles"),
+            (_, Ratio) if source.monitor().is_some() => Some("Ratio requires outputs or durations"),
+            (MetricSource::Usage { .. }, _) if statistic.quantile().is_some() => {
+                Some("percentiles require the metric monitors.NAME; select the resource with the value of the monitor")
+            }
+            _ => None,
+        }
+    }
+}
+
+fn find_named<'a, T>(
+    kind: &str,
+    name: &str,
+    all: impl Iterator<Item = &'a T> + Clone,
+    name_of: fn(&T) -> &str,
+) -> Result<&'a T, String> {
+    all.clone().find(|it| name_of(it) == name).ok_or_else(|| {
+        let known = all.map(name_of).collect::<Vec<_>>().join(", ");
+        format!("{kind} {name} does not exist (available: {})", if known.is_empty() { "none" } else { &known })
+    })
+}
+
+fn parse_accepted(
+    accept: &AcceptedRegression,
+    usual: Range,
+    scale: Scale,
+    path: &str,
+) -> Result<AcceptedPlan, PlanError> {
+    let AcceptedRegression { reason, until, min, max } = accept;
+    let until =
+        until.parse().map_err(|_| PlanError::new(format!("{path}.until"), "must be a date such as 2027-01-31"))?;
+    Ok(AcceptedPlan {
+        reason: text::cut(reason, text::MESSAGE),
+        until,
+        range: scale.parse_range([min, max], usual, path)?,
+    })
+}

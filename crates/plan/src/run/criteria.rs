@@ -1,0 +1,169 @@
+//! Parsed success criteria.
+
+use std::sync::Arc;
+
+use super::{
+    CheckPlan, LoadPlan, MetricSource, PhasePlan, PlanError, StepPlan,
+    checks::Metrics,
+    parse_fraction,
+    references::{KnownNames, RESULTS, check_unique},
+};
+use crate::monitor::{MonitorPlan, Source};
+use soak_api::{
+    SoakRunSpec,
+    spec::criteria::{Baseline, Coverage, Criteria, EarlyStop, MAX_CHECKS, MAX_COVERAGE, Statistic},
+};
+use soak_expr::Condition;
+
+/// Maximum number of `promql` monitors whose time series the status keeps only for the report.
+const MAX_UNCHECKED_QUERIES: usize = 4;
+
+/// Parsed success criteria.
+#[derive(Clone, Debug)]
+pub struct CriteriaPlan {
+    /// Minimum share of successful cycles. Unset if all cycles must succeed.
+    pub min_success_rate: Option<f64>,
+    /// Confidence of the success rate. Unset if the measured rate is compared directly.
+    pub confidence: Option<f64>,
+    /// When to end the run before its last cycle.
+    pub early_stop: EarlyStop,
+    pub checks: Vec<CheckPlan>,
+    pub coverage: Vec<CoveragePlan>,
+    pub baseline: Option<Box<Baseline>>,
+}
+
+/// Parsed coverage condition.
+#[derive(Clone, Debug)]
+pub struct CoveragePlan {
+    pub name: String,
+    pub condition: Condition,
+    pub min_cycles: u32,
+}
+
+impl CriteriaPlan {
+    /// Returns whether the verdict depends on checks or coverage conditions.
+    pub const fn has_checks(&self) -> bool {
+        !self.checks.is_empty() || !self.coverage.is_empty()
+    }
+
+    /// Returns the warnings about thresholds. The checks of `phases.*` share one.
+    pub fn warnings(&self) -> Vec<&PlanError> {
+        let mut warnings: Vec<_> = self.checks.iter().filter_map(|check| check.warning.as_ref()).collect();
+        warnings.dedup_by_key(|warning| &warning.path);
+        warnings
+    }
+
+    /// Parses the criteria, and marks the monitors whose samples they need.
+    pub(super) fn parse(
+        spec: &SoakRunSpec,
+        coverage: Vec<CoveragePlan>,
+        phases: &[PhasePlan],
+        loads: &[Arc<LoadPlan>],
+        monitors: &mut [MonitorPlan],
+    ) -> Result<Self, PlanError> {
+        let Criteria { min_success_rate, confidence, early_stop, checks: _, coverage: _, baseline } = &spec.criteria;
+        let checks = parse_checks(&spec.criteria, Metrics { phases, loads, monitors })?;
+        check_baseline(spec)?;
+        let mut unchecked_queries = 0;
+        for monitor in monitors {
+            monitor.is_checked |= checks.iter().any(|check| check.metric.source.monitor() == Some(&monitor.name));
+            let source = MetricSource::Monitor(monitor.name.clone());
+            monitor.keeps_subjects =
+                checks.iter().any(|check| check.statistic == Statistic::GrowthPerHour && check.metric.source == source);
+            if !monitor.keeps_subjects && matches!(monitor.source, Source::Promql(_)) {
+                unchecked_queries += 1;
+                monitor.keeps_subjects = unchecked_queries <= MAX_UNCHECKED_QUERIES;
+            }
+        }
+        let parsed = Self {
+            min_success_rate: parse_fraction(min_success_rate.as_deref(), "spec.criteria.minSuccessRate")?,
+            confidence: parse_fraction(confidence.as_deref(), "spec.criteria.confidence")?,
+            early_stop: *early_stop,
+            checks,
+            coverage,
+            baseline: baseline.clone(),
+        };
+        let rate = parsed.min_success_rate.is_some();
+        let missing = match early_stop {
+            EarlyStop::Sequential if !rate => Some("spec.criteria.minSuccessRate"),
+            EarlyStop::Sequential if parsed.confidence.is_none() => Some("spec.criteria.confidence"),
+            EarlyStop::WhenSettled if rate && spec.cycles.is_none() => {
+                Some("spec.cycles, which determines the number of remaining cycles")
+            }
+            _ => None,
+        };
+        match missing {
+            Some(missing) => {
+                Err(PlanError::new("spec.criteria.earlyStop", format!("{early_stop:?} requires {missing}")))
+            }
+            None => Ok(parsed),
+        }
+    }
+}
+
+fn parse_checks(
+    Criteria { checks, coverage, .. }: &Criteria,
+    metrics: Metrics<'_>,
+) -> Result<Vec<CheckPlan>, PlanError> {
+    let names = checks.iter().map(|it| it.name.as_str()).chain(coverage.iter().map(|it| it.name.as_str()));
+    check_unique("spec.criteria", names)?;
+    let mut all = Vec::new();
+    for (index, check) in checks.iter().enumerate() {
+        all.extend(metrics.parse_check(check, &format!("spec.criteria.checks[{index}]"))?);
+        if all.len() > MAX_CHECKS {
+            let problem = format!("must have at most {MAX_CHECKS} items; phases.* counts once for each phase");
+            return Err(PlanError::new("spec.criteria.checks", problem));
+        }
+    }
+    Ok(all)
+}
+
+/// Marks the monitors that the conditions of phases, steps or the coverage read.
+pub(super) fn mark_monitors<'a>(
+    monitors: &mut [MonitorPlan],
+    phases: impl Iterator<Item = &'a PhasePlan>,
+    coverage: &'a [CoveragePlan],
+) {
+    let conditions =
+        phases.flat_map(|phase| phase.when.iter().chain(phase.steps.iter().flat_map(StepPlan::conditions)));
+    for condition in conditions.chain(coverage.iter().map(|it| &it.condition)) {
+        for monitor in monitors.iter_mut() {
+            monitor.is_checked |= monitor.is_read_by(condition);
+        }
+    }
+}
+
+/// Parses the coverage conditions, which can read all steps and injections of a cycle.
+pub(super) fn parse_coverage(
+    criteria: &Criteria,
+    phases: &[PhasePlan],
+    names: &mut KnownNames<'_>,
+) -> Result<Vec<CoveragePlan>, PlanError> {
+    if criteria.coverage.len() > MAX_COVERAGE {
+        return Err(PlanError::new("spec.criteria.coverage", format!("must have at most {MAX_COVERAGE} items")));
+    }
+    phases.iter().flat_map(|phase| &phase.steps).for_each(|step| names.add_step(&step.path));
+    let parse = |(index, Coverage { name, expression, min_cycles }): (usize, &Coverage)| {
+        let path = format!("spec.criteria.coverage[{index}].expression");
+        let condition = names.parse_condition(expression, &names.variables(&RESULTS), &path)?;
+        Ok(CoveragePlan { name: name.clone(), condition, min_cycles: min_cycles.unwrap_or(1) })
+    };
+    criteria.coverage.iter().enumerate().map(parse).collect()
+}
+
+fn check_baseline(spec: &SoakRunSpec) -> Result<(), PlanError> {
+    let is_needed = spec.criteria.checks.iter().any(|check| check.statistic == Statistic::Change);
+    let problem = match spec.criteria.baseline.as_deref() {
+        None if is_needed => "is required for the statistic Change",
+        Some(_) if !is_needed => "requires a check with the statistic Change",
+        Some(it) if it.run.iter().chain(&it.path).count() + usize::from(it.last_runs.is_some()) != 1 => {
+            "exactly one of run, lastRuns and path is required"
+        }
+        Some(it) if it.path.is_some() && it.stored_run("").is_none() => "path must have the form RUN/UID/a1",
+        Some(it) if it.path.is_some() && spec.results.object_store.is_none() => {
+            "path requires spec.results.objectStore"
+        }
+        _ => return Ok(()),
+    };
+    Err(PlanError::new("spec.criteria.baseline", problem))
+}

@@ -1,0 +1,55 @@
+//! Injections of a run. They are steps that are not part of the sequence of their phase.
+
+use super::{InjectionTiming, PhasePlan, PlanError, StepGroup, parse_fraction, references::KnownNames, step};
+use soak_api::{
+    Duration, StepBody,
+    spec::{fields::check_injection, soakrun::RunInjection, step::InjectStep},
+};
+
+/// Adds each injection to its phase. An injection can refer to all steps and phases, even if they have not run yet.
+///
+/// Returns an error if the phase doesn't exist, or if one of its steps has the same name.
+pub(super) fn add(
+    injections: &[RunInjection],
+    phases: &mut [PhasePlan],
+    names: &KnownNames<'_>,
+) -> Result<(), PlanError> {
+    for (index, injection) in injections.iter().enumerate() {
+        let RunInjection {
+            name,
+            when,
+            phase: phase_name,
+            initial_delay,
+            cycle_interval,
+            probability,
+            cluster,
+            template,
+        } = injection;
+        let path = format!("spec.injections[{index}]");
+        let known = phases.iter().map(|phase| phase.name.as_str()).collect::<Vec<_>>().join(", ");
+        let phase = phases.iter_mut().find(|phase| phase.name == *phase_name).ok_or_else(|| {
+            PlanError::new(format!("{path}.phase"), format!("phase {phase_name} does not exist (available: {known})"))
+        })?;
+        if phase.steps.iter().any(|step| step.path == *name) {
+            return Err(PlanError::new(
+                format!("{path}.name"),
+                format!("phase {phase_name} already has a step with the name {name}"),
+            ));
+        }
+        check_injection(template, &format!("{path}.template")).map_err(PlanError::unknown_field)?;
+        let inject = InjectStep { cluster: cluster.clone(), template: template.clone() };
+        let body = StepBody { when: when.clone(), inject: Some(Box::new(inject)), ..StepBody::default() };
+        let probability = parse_fraction(probability.as_deref(), &format!("{path}.probability"))?.unwrap_or(1.0);
+        let timing = InjectionTiming {
+            cycle_interval: cycle_interval.unwrap_or(1),
+            probability,
+            initial_delay: initial_delay.unwrap_or(Duration::ZERO),
+        };
+        let mut step = step::parse_step(name.clone(), true, &body, &path, names)?;
+        step.timing = Some(timing);
+        let index = phase.steps.len();
+        phase.steps.push(step);
+        phase.groups.push(StepGroup { steps: index..index + 1, background: true, independent: true, fail_fast: true });
+    }
+    Ok(())
+}

@@ -1,0 +1,302 @@
+//! Parsed loads. The limits of the schema are checked again, because it applies to neither templates nor `load` steps.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use super::{
+    MetricSource, PhasePlan, Plan, PlanError, StepPlan,
+    references::{KnownNames, check_unique},
+    step::parse_step,
+    steps_with_paths,
+};
+use soak_analysis::load::{MAX_NAMES, Tick};
+use soak_api::{
+    Duration, SoakRunSpec, StepBody,
+    spec::{
+        connection::{Problem, RequestHeader},
+        load::{HttpLoad, Load, LoadSpec, MAX_LOADS, MAX_RATE, MAX_STAGES, MAX_WORKERS, Script},
+        step::LoadStep,
+    },
+};
+
+const DEFAULT_MIN_SHARE: f64 = 0.99;
+const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
+
+/// Parsed load of `spec.loads` or of a step.
+#[derive(Clone, Debug)]
+pub struct LoadPlan {
+    /// Name of the load, or path of its step.
+    pub name: String,
+    /// Path of the load in the spec, for messages.
+    pub field: String,
+    /// Fields of the load. Its strings can contain expressions.
+    pub spec: LoadSpec,
+    pub workers: u32,
+    /// Time after which the workers end. Unset if the operator stops them, or if they end with their script.
+    pub duration: Option<Duration>,
+    /// Whether a script starts again when it ends.
+    pub repeats: bool,
+    pub warm_up: Duration,
+    pub min_share: f64,
+    pub stop_at_failure_rate: Option<f64>,
+}
+
+impl LoadPlan {
+    /// Parses a load. The numbers of a template are only placeholders, so their values are not checked.
+    pub(super) fn parse(
+        name: &str,
+        step: &LoadStep,
+        background: bool,
+        path: &str,
+        is_template: bool,
+    ) -> Result<Self, PlanError> {
+        let (spec, duration) = step.parse(path).map_err(PlanError::unknown_field)?;
+        let stages = spec.stages.iter().map(|stage| stage.duration.as_std().as_millis()).sum::<u128>();
+        let stages = u64::try_from(stages).ok().filter(|sum| *sum > 0 && !background).map(Duration::from_millis);
+        let percentage = |text: &Option<String>, field: &str| match text.as_deref().filter(|_| !is_template) {
+            None => Ok(None),
+            Some(text) => match text.strip_suffix('%').and_then(|number| number.parse::<f64>().ok()) {
+                Some(percent) if (0.0..=100.0).contains(&percent) => Ok(Some(percent / 100.0)),
+                _ => Err(PlanError::new(format!("{path}.{field}"), "must be a percentage from 0% to 100%")),
+            },
+        };
+        let plan = Self {
+            name: name.to_owned(),
+            field: path.to_owned(),
+            workers: spec.workers.unwrap_or(1),
+            duration: duration.or(stages),
+            repeats: background || duration.is_some(),
+            warm_up: spec.warm_up.unwrap_or_default(),
+            min_share: percentage(&spec.min_share, "minShare")?.unwrap_or(DEFAULT_MIN_SHARE),
+            stop_at_failure_rate: percentage(&spec.stop_at_failure_rate, "stopAtFailureRate")?,
+            spec,
+        };
+        if usize::from(plan.spec.http.is_some())
+            + usize::from(plan.spec.k6.is_some())
+            + usize::from(plan.spec.locust.is_some())
+            != 1
+        {
+            return Err(PlanError::new(path, "exactly one of http, k6 and locust is required"));
+        }
+        if is_template {
+            return Ok(plan);
+        }
+        plan.check_amount(background).map_err(at(path))?;
+        if let Some(http) = &plan.spec.http {
+            check_http(http, &format!("{path}.http"))?;
+        }
+        plan.spec.script().map_or(Ok(()), check_script).map_err(at(&format!("{path}.{}", plan.spec.generator())))?;
+        Ok(plan)
+    }
+
+    /// Returns the timeout of a request of the built-in generator.
+    pub fn request_timeout(&self) -> Option<Duration> {
+        Some(self.spec.http.as_ref()?.timeout.unwrap_or(DEFAULT_REQUEST_TIMEOUT))
+    }
+
+    /// Checks the fields that determine how much is sent, and for how long.
+    fn check_amount(&self, background: bool) -> Result<(), Problem> {
+        let LoadSpec { rate, stages, http, k6, locust, .. } = &self.spec;
+        let highest = rate.iter().copied().chain(stages.iter().map(|stage| stage.rate)).max();
+        let field = if stages.is_empty() { "rate" } else { "stages" };
+        let problems = [
+            (!(1..=MAX_WORKERS).contains(&self.workers), "workers", "must be from 1 to 256"),
+            (stages.len() > MAX_STAGES, "stages", "must have at most 32 items"),
+            (http.is_some() && highest.is_none(), "rate", "rate or stages is required, in requests per second"),
+            (
+                k6.is_some() && highest.is_some(),
+                field,
+                "must not be set for k6; set the rate in the options of the script",
+            ),
+            (locust.is_some() && highest.is_some(), field, "must not be set for Locust; set locust.users"),
+            (
+                highest.is_some_and(|it| it == 0 || it > MAX_RATE),
+                field,
+                "must be from 1 to 10,000,000 requests per second",
+            ),
+            (
+                locust.as_ref().is_some_and(|it| it.users < self.workers),
+                "locust.users",
+                "must be at least the number of workers",
+            ),
+            (locust.as_ref().is_some_and(|it| it.spawn_rate == Some(0)), "locust.spawnRate", "must be at least 1"),
+            (
+                self.duration.is_none() && !background && k6.is_none(),
+                "duration",
+                "is required, unless the step has background: true",
+            ),
+            (self.duration.is_some_and(Duration::is_zero), "duration", "must be longer than 0s"),
+            (
+                self.duration.is_some_and(|duration| duration <= self.warm_up),
+                "warmUp",
+                "must be shorter than the duration",
+            ),
+        ];
+        first_problem(problems)
+    }
+}
+
+fn first_problem<const N: usize>(problems: [(bool, &'static str, &'static str); N]) -> Result<(), Problem> {
+    problems.into_iter().find(|(applies, ..)| *applies).map_or(Ok(()), |(_, field, problem)| Err((field, problem)))
+}
+
+/// Returns the conversion of a problem below a path.
+fn at(path: &str) -> impl Fn(Problem) -> PlanError {
+    move |(field, problem)| PlanError::new(format!("{path}.{field}"), problem)
+}
+
+fn check_http(http: &HttpLoad, path: &str) -> Result<(), PlanError> {
+    let HttpLoad { requests, headers, auth, tls, variables, protocol: _, timeout, max_in_flight, connection_lifetime } =
+        http;
+    first_problem([
+        (requests.is_empty(), "requests", "at least one request is required"),
+        (timeout.is_some_and(Duration::is_zero), "timeout", "must be longer than 0s"),
+        (connection_lifetime.is_some_and(Duration::is_zero), "connectionLifetime", "must be longer than 0s"),
+        (max_in_flight.is_some_and(|max| !(1..=100_000).contains(&max)), "maxInFlight", "must be from 1 to 100,000"),
+    ])
+    .map_err(at(path))?;
+    check_headers(headers, path)?;
+    auth.iter().try_for_each(|auth| auth.check().map_err(at(&format!("{path}.auth"))))?;
+    tls.iter().try_for_each(|tls| tls.check().map_err(at(&format!("{path}.tls"))))?;
+    check_unique(&format!("{path}.requests"), requests.iter().map(|request| request.name.as_str()))?;
+    for (index, request) in requests.iter().enumerate() {
+        let path = format!("{path}.requests[{index}]");
+        let is_name = |name: &str| name.bytes().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == b'-');
+        let has_scheme = ["http://", "https://", "${"].iter().any(|start| request.url.starts_with(start));
+        first_problem([
+            (
+                !is_name(&request.name) || !(1..=40).contains(&request.name.len()),
+                "name",
+                "must have 1 to 40 lowercase letters, digits and hyphens",
+            ),
+            (!has_scheme, "url", "must start with http:// or https://"),
+            (request.weight == Some(0), "weight", "must be at least 1"),
+            (
+                request.method.as_deref().is_some_and(|it| !METHODS.contains(&it)),
+                "method",
+                "must be GET, HEAD, POST, PUT, PATCH, DELETE or OPTIONS",
+            ),
+        ])
+        .map_err(at(&path))?;
+        check_headers(&request.headers, &path)?;
+    }
+    check_unique(&format!("{path}.variables"), variables.iter().map(|variable| variable.name.as_str()))?;
+    variables.iter().enumerate().try_for_each(|(index, it)| {
+        let kinds = [it.counter.is_some(), it.random.is_some(), !it.values.is_empty(), it.uuid];
+        first_problem([
+            (
+                kinds.into_iter().filter(|is_set| *is_set).count() != 1,
+                "values",
+                "exactly one of counter, random, values and uuid is required",
+            ),
+            (
+                it.random.as_ref().is_some_and(|range| range.min > range.max),
+                "random.min",
+                "must not be larger than max",
+            ),
+        ])
+        .map_err(at(&format!("{path}.variables[{index}]")))
+    })
+}
+
+fn check_headers(headers: &[RequestHeader], path: &str) -> Result<(), PlanError> {
+    headers.iter().enumerate().try_for_each(|(index, it)| it.check().map_err(at(&format!("{path}.headers[{index}]"))))
+}
+
+fn check_script(Script { script, script_from, path, .. }: &Script) -> Result<(), Problem> {
+    let sources = [script.is_some(), script_from.is_some(), path.is_some()].into_iter().filter(|is_set| *is_set);
+    first_problem([
+        (sources.count() != 1, "script", "exactly one of script, scriptFrom and path is required"),
+        (
+            script_from.as_ref().is_some_and(|it| !it.is_valid()),
+            "scriptFrom",
+            "exactly one of configMapKeyRef and secretKeyRef is required",
+        ),
+    ])
+}
+
+/// Returns the names of all loads and `load` steps of a spec.
+pub(super) fn names(spec: &SoakRunSpec) -> BTreeSet<String> {
+    let mut names: BTreeSet<String> = spec.loads.iter().map(|load| load.name.clone()).collect();
+    for (step, _) in steps_with_paths(spec) {
+        names.extend(step.body.load.as_ref().map(|_| step.name.clone()));
+        let members = step.parallel.iter().filter(|member| member.body.load.is_some());
+        names.extend(members.map(|member| format!("{}/{}", step.name, member.name)));
+    }
+    names
+}
+
+/// Parses `spec.loads`. Each load is like a step in the background of all cycles, and is validated like one.
+pub(super) fn parse_run_loads(loads: &[Load], names: &KnownNames<'_>) -> Result<Vec<StepPlan>, PlanError> {
+    check_unique("spec.loads", loads.iter().map(|load| load.name.as_str()))?;
+    let parse = |(index, Load { name, spec }): (usize, &Load)| {
+        let field = format!("spec.loads[{index}]");
+        let load = Some(Box::new(LoadStep(serde_json::to_value(spec).unwrap_or_default())));
+        let mut step = parse_step(name.clone(), true, &StepBody { load, ..StepBody::default() }, &field, names)
+            .map_err(|error| PlanError { path: error.path.replacen("].load", "]", 1), ..error })?;
+        step.load.iter_mut().for_each(|load| Arc::make_mut(load).field.clone_from(&field));
+        Ok(step)
+    };
+    loads.iter().take(MAX_LOADS + 1).enumerate().map(parse).collect()
+}
+
+/// Returns all loads of a run.
+pub(super) fn collect<'a>(
+    run_loads: &'a [StepPlan],
+    phases: impl Iterator<Item = &'a PhasePlan>,
+) -> Result<Vec<Arc<LoadPlan>>, PlanError> {
+    let mut all: Vec<Arc<LoadPlan>> = Vec::new();
+    for load in run_loads.iter().chain(phases.flat_map(|phase| &phase.steps)).filter_map(|step| step.load.as_ref()) {
+        if let Some(other) = all.iter().find(|other| other.name == load.name) {
+            let problem =
+                format!("{} has the same name; rename one, because checks read them as loads.NAME", other.field);
+            return Err(PlanError::new(&load.field, problem));
+        }
+        if all.len() == MAX_LOADS {
+            return Err(PlanError::new(
+                &load.field,
+                format!("a run must have at most {MAX_LOADS} loads and load steps"),
+            ));
+        }
+        all.push(load.clone());
+    }
+    Ok(all)
+}
+
+/// Checks that the results have room for all request names in the spec.
+pub(super) fn check_names(plan: &Plan) -> Result<(), PlanError> {
+    let names: Vec<&str> = plan.loads.iter().flat_map(|load| plan.request_names(load)).collect();
+    if names.len() > MAX_NAMES || names.iter().any(|name| name.len() > Tick::MAX_NAME_BYTES) {
+        let bytes = Tick::MAX_NAME_BYTES;
+        let problem = format!(
+            "all loads and checks together must name at most {MAX_NAMES} requests, with at most {bytes} bytes each"
+        );
+        return Err(PlanError::new("spec.loads", problem));
+    }
+    Ok(())
+}
+
+impl Plan {
+    /// Returns the request names of a load that its spec or a check has. They never count as `other`.
+    pub fn request_names<'a>(&'a self, load: &'a LoadPlan) -> BTreeSet<&'a str> {
+        let metrics = self.criteria.checks.iter().flat_map(|check| check.per.iter().chain([&check.metric]));
+        let checked = metrics.filter_map(|metric| match &metric.source {
+            MetricSource::Load { load: name, request, .. } if *name == load.name => request.as_deref(),
+            _ => None,
+        });
+        load.spec
+            .http
+            .iter()
+            .flat_map(|http| &http.requests)
+            .map(|request| request.name.as_str())
+            .chain(checked)
+            .collect()
+    }
+
+    /// Returns the step of a load, which belongs to no phase if the load is in `spec.loads`.
+    pub fn load_step(&self, name: &str) -> Option<&StepPlan> {
+        let phases = self.setup.iter().chain(&self.phases).chain(&self.cleanup);
+        let mut steps = self.run_loads.iter().chain(phases.flat_map(|phase| &phase.steps));
+        steps.find(|step| step.load.is_some() && step.path == name)
+    }
+}

@@ -1,0 +1,588 @@
+//! Parsed specs. Errors in a spec are found here, before the run starts.
+//!
+//! This folder may use `soak-expr`, and the parsed injections and monitors.
+
+mod checks;
+pub mod classify;
+mod clusters;
+mod criteria;
+mod for_each;
+mod injections;
+mod loads;
+pub mod names;
+mod notifications;
+mod references;
+pub mod scope;
+mod step;
+pub mod template;
+mod thresholds;
+mod timeouts;
+pub mod trace;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use sha2::{Digest, Sha256};
+
+use super::{FailureRules, monitor::MonitorPlan};
+use soak_api::{
+    Duration, Phase, SoakRunSpec, Step,
+    checkpoint::{MAX_STEPS, SectionKind, StepState, StepStatus},
+    limits::tree_bytes,
+    spec::{
+        fields::UnknownField,
+        monitor::{MAX_MONITORS, Monitor},
+        object_store::DEFAULT_MAX_PENDING_RECORDS,
+        phase::Retry,
+        soakrun::{FailurePolicy, Retention},
+        step::{Action, StartBehavior},
+    },
+};
+use soak_expr::{Condition, ExprError, VariableNames};
+
+pub use checks::{AcceptedPlan, CheckPlan, LoadFigure, MetricPlan, MetricSource};
+pub use clusters::{ClusterPlan, ClusterPlans};
+pub use criteria::{CoveragePlan, CriteriaPlan};
+pub use for_each::StepItem;
+pub use loads::LoadPlan;
+pub(super) use references::{RESPONSE_FIELDS, check_field, resolve_parameters};
+pub use step::{AssertionPlan, InjectionTiming, StepPlan};
+
+/// Name of the only phase of the setup.
+pub const SETUP: &str = "setup";
+/// Name of the only phase of the cleanup.
+pub const CLEANUP: &str = "cleanup";
+
+const DEFAULT_CYCLE_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
+const DEFAULT_SETUP_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+const DEFAULT_CLEANUP_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+const DEFAULT_BACKOFF: Duration = Duration::from_secs(1);
+/// Number of copies of the parameters that count towards the memory of a plan. Each running step has one.
+const PARAMETER_COPIES: usize = 8;
+/// Maximum length of the path and of the problem of an error, in bytes. Both can quote the spec, and errors are cached.
+const MAX_ERROR_PART: usize = 2_048;
+/// Maximum memory for the samples of a check, in the status and in its monitor.
+const CHECK_BYTES: usize = 48 << 10;
+/// Memory for the results of a load in the status.
+const LOAD_BYTES: usize = 512 << 10;
+/// Memory of a running monitor without its spec and its expressions.
+const MONITOR_BYTES: usize = 16 << 10;
+/// Memory of a step in the status, with its outputs and the messages of its previous attempts.
+const STEP_STATUS_BYTES: usize = 6 << 10;
+/// Memory for the small requests and responses of a step that runs at the same time as others. Only large ones are counted separately.
+const CONCURRENT_STEP_BYTES: usize = 32 << 10;
+
+/// Invalid field of a spec.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{path}: {problem}")]
+pub struct PlanError {
+    /// Path of the field, such as `spec.phases[2].steps[0].name`.
+    pub path: String,
+    /// Description of the problem and the accepted values.
+    pub problem: String,
+}
+
+impl PlanError {
+    pub fn new(path: impl Into<String>, problem: impl Into<String>) -> Self {
+        let [path, problem] = [path.into(), problem.into()].map(|part| soak_api::text::cut(&part, MAX_ERROR_PART));
+        Self { path, problem }
+    }
+
+    pub(super) fn unknown_field(UnknownField { path, problem }: UnknownField) -> Self {
+        Self::new(path, problem)
+    }
+
+    pub(super) fn expression(path: impl Into<String>, error: &ExprError) -> Self {
+        Self::new(path, error.to_string())
+    }
+}
+
+/// Parsed retry rule.
+#[derive(Clone, Debug)]
+pub struct RetryPlan {
+    /// Maximum number of retries after the first attempt.
+    pub limit: u32,
+    pub backoff: Duration,
+    pub when: Option<Condition>,
+}
+
+/// Steps that start together: a single step, or the members of a parallel group.
+#[derive(Clone, Debug)]
+pub struct StepGroup {
+    /// Indexes in [`PhasePlan::steps`].
+    pub steps: std::ops::Range<usize>,
+    /// Whether the next group starts without waiting for this one.
+    pub background: bool,
+    /// Whether the group is not part of the sequence, so that its outcome doesn't affect other groups. Independent groups are
+    /// listed last in their phase.
+    pub independent: bool,
+    /// Whether the first failure stops the other steps of the group.
+    pub fail_fast: bool,
+}
+
+/// Parsed phase.
+#[derive(Clone, Debug)]
+pub struct PhasePlan {
+    pub name: String,
+    /// Condition under which the phase runs.
+    pub when: Option<Condition>,
+    /// Whether the phase runs even if an earlier one has failed.
+    pub finally: bool,
+    /// Maximum duration of an attempt. Unset if only the section has a limit.
+    pub timeout: Option<Duration>,
+    pub retry: Option<RetryPlan>,
+    /// All steps, including the members of parallel groups.
+    pub steps: Vec<StepPlan>,
+    /// Groups of steps, in the order in which they start.
+    pub groups: Vec<StepGroup>,
+    /// Whether to continue after a failed step, as the cleanup does.
+    pub continue_on_failure: bool,
+    pub rules: FailureRules,
+}
+
+impl PhasePlan {
+    /// Returns whether a step of the phase runs for each object of the `list` step with this name.
+    pub fn iterates_over(&self, name: &str) -> bool {
+        self.steps.iter().any(|step| matches!(&step.item, Some(StepItem::Object { list, .. }) if list == name))
+    }
+
+    /// Returns the step that failed first, if a failure ends the phase. A parallel group without `failFast` finishes first.
+    pub fn find_failed_step<'s>(&self, steps: &'s [StepStatus]) -> Option<&'s StepStatus> {
+        let has_finished = |group: &StepGroup| steps[group.steps.clone()].iter().all(|step| step.state.is_final());
+        let ends_phase = |index: usize| {
+            let mut groups = self.groups.iter().filter(|group| group.steps.contains(&index));
+            groups.any(|group| group.fail_fast || has_finished(group))
+        };
+        let has_failed =
+            |index: &usize| steps[*index].state == StepState::Failed && !self.steps[*index].continue_on_failure;
+        let mut failed = (0..steps.len().min(self.steps.len())).filter(has_failed);
+        let first = failed.clone().map(|index| &steps[index]).min_by_key(|step| step.failed_at());
+        first.filter(|_| failed.any(ends_phase))
+    }
+
+    /// Returns whether the engine evaluates expressions of the phase.
+    pub fn evaluates_expressions(&self) -> bool {
+        let has_condition = |retry: &Option<RetryPlan>| retry.as_ref().is_some_and(|retry| retry.when.is_some());
+        let in_step = |step: &StepPlan| {
+            has_condition(&step.retry)
+                || !step.when.is_empty()
+                || !step.assertions.is_empty()
+                || step.action.created_object().is_some()
+                || matches!(step.action, Action::Delete(_))
+        };
+        self.when.is_some() || has_condition(&self.retry) || self.steps.iter().any(in_step)
+    }
+}
+
+/// Parsed spec of a run. Runs with equal specs can share a plan.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    /// Digest of all fields that must not change during a run attempt.
+    pub digest: String,
+    pub cycles: Option<u32>,
+    /// Time after the start of the run from which no new cycle starts.
+    pub duration: Option<Duration>,
+    /// Time after the start of the run at which it fails.
+    pub active_deadline: Option<Duration>,
+    pub cooldown: Duration,
+    /// Time for which the objects of a failed cycle stay for inspection.
+    pub hold_on_failure: Option<Duration>,
+    pub failure_policy: FailurePolicy,
+    pub retention: Retention,
+    /// Maximum number of records that wait for the object store. Unset if there is no object store.
+    pub max_pending_records: Option<usize>,
+    pub criteria: CriteriaPlan,
+    pub clusters: ClusterPlans,
+    /// Name of the mutex that the run must hold.
+    pub mutex: Option<String>,
+    pub rules: FailureRules,
+    /// Parameters with evaluated references.
+    pub parameters: BTreeMap<String, String>,
+    pub setup: Option<PhasePlan>,
+    pub phases: Vec<PhasePlan>,
+    pub cleanup: Option<PhasePlan>,
+    pub monitors: Vec<MonitorPlan>,
+    /// Loads in `spec.loads`, as steps that belong to no phase.
+    pub run_loads: Vec<StepPlan>,
+    /// These loads, followed by those of the `load` steps.
+    pub loads: Vec<Arc<LoadPlan>>,
+    /// Upper bound of the memory that the plan and the status of its steps take, in bytes.
+    pub memory: usize,
+    /// Memory that the running monitors keep, in bytes.
+    pub monitor_memory: usize,
+    cycle_timeout: Duration,
+    setup_timeout: Duration,
+    cleanup_timeout: Duration,
+}
+
+impl Plan {
+    /// Parses a spec.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first invalid field. Problems that only the API server can detect, such as unknown kinds and missing permissions, are
+    /// not reported.
+    pub fn parse(spec: &SoakRunSpec) -> Result<Self, PlanError> {
+        // The pattern has all fields, so that a new field of the spec doesn't compile until it is handled here.
+        let SoakRunSpec {
+            service_account_name: _,
+            // `crate::run::template` has already resolved the reference.
+            template_ref: _,
+            cycles,
+            duration,
+            active_deadline,
+            cooldown,
+            cycle_timeout,
+            setup_timeout,
+            cleanup_timeout,
+            hold_on_failure,
+            failure_policy,
+            failure_rules: _,
+            clusters: _,
+            roles: _,
+            role_swap_policy: _,
+            mutex,
+            parameters,
+            setup,
+            phases,
+            injections,
+            loads,
+            monitors,
+            // Only the controller reads this field.
+            snapshots: _,
+            seed: _,
+            cleanup,
+            criteria,
+            results,
+            notifications,
+            suspend: _,
+            resume_token: _,
+            suspended_time_policy: _,
+            abort: _,
+            dry_run: _,
+            rerun_token: _,
+            ttl_after_finished: _,
+        } = spec;
+        check_required_fields(spec)?;
+        let parameters = references::resolve_parameters(parameters)?;
+        let (steps, copied_bytes) = for_each::measure(spec, &parameters)?;
+        check_step_count(injections.len() + steps)?;
+        let mut clusters = ClusterPlans::parse(spec)?;
+        let mut names = references::KnownNames::new(&parameters, Some((&clusters, monitors)), spec)?;
+        let rules = names.rules.clone();
+        let setup = parse_setup(setup, &mut names)?;
+        let run_loads = loads::parse_run_loads(loads, &names)?;
+        let mut phases = parse_phases(phases, &mut names)?;
+        injections::add(injections, &mut phases, &names)?;
+        let coverage = criteria::parse_coverage(criteria, &phases, &mut names)?;
+        let cleanup = parse_section(CLEANUP, cleanup, "spec.cleanup", true, &mut names)?;
+        let monitor_memory = estimate_monitor_memory(monitors, &parameters);
+        let mut monitors = parse_monitors(monitors, &names)?;
+        let all = setup.iter().chain(&phases).chain(&cleanup);
+        criteria::mark_monitors(&mut monitors, all.clone(), &coverage);
+        let loads = loads::collect(&run_loads, all.clone())?;
+        let criteria = CriteriaPlan::parse(spec, coverage, &phases, &loads, &mut monitors)?;
+        notifications::check(notifications.as_ref(), &names)?;
+        let memory = tree_bytes(&serde_json::to_vec(spec).unwrap_or_default())
+            + copied_bytes
+            + STEP_STATUS_BYTES * steps
+            + CONCURRENT_STEP_BYTES * count_concurrent_steps(all.clone())
+            + CHECK_BYTES * criteria.checks.len()
+            + LOAD_BYTES * loads.len()
+            + soak_expr::PARSED_FACTOR * names.expression_bytes()
+            + PARAMETER_COPIES * parameters.values().map(String::len).sum::<usize>();
+        clusters.check_steps(all.clone())?;
+        if results.object_store.is_none() {
+            step::check_no_artifacts(all.flat_map(|phase| &phase.steps))?;
+        }
+        clusters.check_monitors(&monitors)?;
+        let plan = Self {
+            cycle_timeout: cycle_timeout.unwrap_or_else(|| timeouts::with_loads(DEFAULT_CYCLE_TIMEOUT, &phases)),
+            setup_timeout: setup_timeout.unwrap_or_else(|| timeouts::with_loads(DEFAULT_SETUP_TIMEOUT, &setup)),
+            cleanup_timeout: cleanup_timeout.unwrap_or(DEFAULT_CLEANUP_TIMEOUT),
+            digest: digest(spec),
+            cycles: *cycles,
+            duration: *duration,
+            active_deadline: *active_deadline,
+            cooldown: cooldown.unwrap_or(Duration::ZERO),
+            hold_on_failure: *hold_on_failure,
+            failure_policy: failure_policy.clone(),
+            retention: results.retention.clone(),
+            max_pending_records: results.object_store.as_ref().map(|store| {
+                usize::try_from(store.max_pending_records.unwrap_or(DEFAULT_MAX_PENDING_RECORDS)).unwrap_or(usize::MAX)
+            }),
+            criteria,
+            clusters,
+            mutex: mutex.as_ref().map(|mutex| mutex.name.clone()),
+            rules,
+            parameters,
+            setup,
+            phases,
+            cleanup,
+            monitors,
+            run_loads,
+            loads,
+            memory,
+            monitor_memory,
+        };
+        loads::check_names(&plan).map(|()| plan.with_default_timeouts())
+    }
+
+    fn with_default_timeouts(mut self) -> Self {
+        timeouts::extend_defaults(self.setup.as_mut_slice(), self.setup_timeout);
+        // The phases with `finally` have the timeout of the cleanup.
+        timeouts::extend_defaults(&mut self.phases, self.cycle_timeout.max(self.cleanup_timeout));
+        timeouts::extend_defaults(self.cleanup.as_mut_slice(), self.cleanup_timeout);
+        self
+    }
+
+    /// Returns the phases of a section in order.
+    pub fn section(&self, section: SectionKind) -> &[PhasePlan] {
+        match section {
+            SectionKind::Setup => self.setup.as_slice(),
+            SectionKind::Cycle => &self.phases,
+            SectionKind::Cleanup => self.cleanup.as_slice(),
+        }
+    }
+
+    /// Returns the maximum duration of a section.
+    pub const fn section_timeout(&self, section: SectionKind) -> Duration {
+        match section {
+            SectionKind::Setup => self.setup_timeout,
+            SectionKind::Cycle => self.cycle_timeout,
+            SectionKind::Cleanup => self.cleanup_timeout,
+        }
+    }
+
+    /// Returns whether a step can cause writes that the operator doesn't send itself, such as those of a pod.
+    pub fn has_external_writes(&self) -> bool {
+        [SectionKind::Setup, SectionKind::Cycle, SectionKind::Cleanup]
+            .into_iter()
+            .flat_map(|section| self.section(section))
+            .flat_map(|phase| &phase.steps)
+            .any(|step| {
+                step.action.start_behavior() == StartBehavior::StartsWorkload || matches!(step.action, Action::Http(_))
+            })
+    }
+
+    /// Returns a step by the names that are in the labels of its pod.
+    pub fn step(&self, section: SectionKind, phase: &str, step: &str) -> Option<&StepPlan> {
+        self.section(section)
+            .iter()
+            .find(|plan| plan.name == phase)?
+            .steps
+            .iter()
+            .find(|candidate| candidate.path == step)
+    }
+}
+
+/// Checks the steps, monitors and notifications of a template, whose runs can add other fields, such as clusters. `parameters` contains the names of all
+/// parameters.
+pub(super) fn check_template(spec: &SoakRunSpec, parameters: &BTreeMap<String, String>) -> Result<(), PlanError> {
+    check_step_count(steps_with_paths(spec).map(|(step, _)| count_parts(step)).sum())?;
+    let mut names = references::KnownNames::new(parameters, None, spec)?;
+    parse_setup(&spec.setup, &mut names)?;
+    loads::parse_run_loads(&spec.loads, &names)?;
+    parse_phases(&spec.phases, &mut names)?;
+    parse_section(CLEANUP, &spec.cleanup, "spec.cleanup", true, &mut names)?;
+    notifications::check(spec.notifications.as_ref(), &names)?;
+    parse_monitors(&spec.monitors, &names).map(drop)
+}
+
+/// Returns the digest of all fields that must not change during a run attempt.
+///
+/// Lists whose order has no meaning, such as outputs and headers, are sorted first.
+pub fn digest(spec: &SoakRunSpec) -> String {
+    let mut bound = SoakRunSpec {
+        suspend: false,
+        resume_token: None,
+        abort: false,
+        rerun_token: None,
+        ttl_after_finished: None,
+        ..spec.clone()
+    };
+    let steps = bound
+        .setup
+        .iter_mut()
+        .chain(bound.phases.iter_mut().flat_map(|phase| &mut phase.steps))
+        .chain(&mut bound.cleanup);
+    for step in steps {
+        let Step { name: _, background: _, ready_condition: _, for_each: _, fail_fast: _, parallel, body } = step;
+        for body in parallel.iter_mut().map(|member| &mut member.body).chain([body]) {
+            body.sort_lists();
+        }
+    }
+    let text = serde_json::to_vec(&bound).unwrap_or_default();
+    let mut digest = String::from("sha256:");
+    for byte in &Sha256::digest(&text)[..16] {
+        use std::fmt::Write;
+        // Writing to a string can't fail.
+        let _ = write!(digest, "{byte:02x}");
+    }
+    digest
+}
+
+/// Returns the digest of the fields that determine what a cycle measures. Runs with different criteria or lengths have the same one.
+pub fn workload_digest(spec: &SoakRunSpec) -> String {
+    let SoakRunSpec { setup, phases, injections, loads, monitors, cooldown, .. } = spec.clone();
+    digest(&SoakRunSpec { cooldown, setup, phases, injections, loads, monitors, ..SoakRunSpec::default() })
+}
+
+/// Returns all steps of a spec with their paths.
+fn steps_with_paths(spec: &SoakRunSpec) -> impl Iterator<Item = (&Step, String)> {
+    let lists = [(&spec.setup, "spec.setup".to_owned()), (&spec.cleanup, "spec.cleanup".to_owned())];
+    let phases =
+        spec.phases.iter().enumerate().map(|(index, phase)| (&phase.steps, format!("spec.phases[{index}].steps")));
+    lists
+        .into_iter()
+        .chain(phases)
+        .flat_map(|(steps, path)| steps.iter().enumerate().map(move |(index, step)| (step, format!("{path}[{index}]"))))
+}
+
+/// Returns the number of steps in the plan for a step without `forEach`.
+fn count_parts(step: &Step) -> usize {
+    let objects = step.body.apply.as_ref().and_then(|apply| apply.items());
+    objects.map_or(step.parallel.len(), <[_]>::len).max(1)
+}
+
+/// Returns the number of steps that can run at the same time as another one.
+fn count_concurrent_steps<'a>(phases: impl Iterator<Item = &'a PhasePlan>) -> usize {
+    let groups = phases.flat_map(|phase| &phase.groups);
+    groups.map(|group| group.steps.len().saturating_sub(usize::from(!group.background))).sum()
+}
+
+fn check_step_count(count: usize) -> Result<(), PlanError> {
+    if count > MAX_STEPS {
+        let message = format!(
+            "a run must have at most {MAX_STEPS} steps, including injections, members of parallel groups, and the items of forEach and of Lists, but has {count}"
+        );
+        return Err(PlanError::new("spec.phases", message));
+    }
+    Ok(())
+}
+
+/// Checks fields that the schema can't require, because a template can set them.
+fn check_required_fields(spec: &SoakRunSpec) -> Result<(), PlanError> {
+    if spec.phases.is_empty() {
+        return Err(PlanError::new("spec.phases", "at least one phase is required"));
+    }
+    if spec.cycles.is_none() && spec.duration.is_none() {
+        return Err(PlanError::new("spec.cycles", "cycles or duration is required"));
+    }
+    Ok(())
+}
+
+fn parse_setup(steps: &[Step], names: &mut references::KnownNames) -> Result<Option<PhasePlan>, PlanError> {
+    let setup = parse_section(SETUP, steps, "spec.setup", false, names)?;
+    names.finish_setup();
+    Ok(setup)
+}
+
+fn parse_section(
+    name: &str,
+    steps: &[Step],
+    path: &str,
+    continue_on_failure: bool,
+    names: &mut references::KnownNames,
+) -> Result<Option<PhasePlan>, PlanError> {
+    if steps.is_empty() {
+        return Ok(None);
+    }
+    names.start_section();
+    let (steps, groups) = step::parse_steps(steps, path, names)?;
+    Ok(Some(PhasePlan {
+        name: name.into(),
+        when: None,
+        finally: false,
+        timeout: None,
+        retry: None,
+        steps,
+        groups,
+        continue_on_failure,
+        rules: names.rules.clone(),
+    }))
+}
+
+fn parse_phases(phases: &[Phase], names: &mut references::KnownNames) -> Result<Vec<PhasePlan>, PlanError> {
+    names.start_section();
+    references::check_unique("spec.phases", phases.iter().map(|phase| phase.name.as_str()))?;
+    if let Some(index) = phases.windows(2).position(|pair| pair[0].finally && !pair[1].finally) {
+        let path = format!("spec.phases[{index}].finally");
+        return Err(PlanError::new(path, "phases with finally must be the last ones"));
+    }
+    if phases.first().is_some_and(|first| first.finally) {
+        return Err(PlanError::new("spec.phases[0].finally", "at least one phase without finally is required"));
+    }
+    phases
+        .iter()
+        .enumerate()
+        .map(|(index, phase)| {
+            let path = format!("spec.phases[{index}]");
+            if [SETUP, CLEANUP].contains(&phase.name.as_str()) {
+                return Err(PlanError::new(
+                    format!("{path}.name"),
+                    "setup and cleanup are reserved for spec.setup and spec.cleanup; use another name",
+                ));
+            }
+            parse_phase(phase, &path, names)
+        })
+        .collect()
+}
+
+fn parse_phase(phase: &Phase, path: &str, names: &mut references::KnownNames) -> Result<PhasePlan, PlanError> {
+    let Phase { name, when, finally, timeout, retry, steps } = phase;
+    let when = when.as_deref().map(|when| names.parse_when(when, path)).transpose()?;
+    let (steps, groups) = step::parse_steps(steps, &format!("{path}.steps"), names)?;
+    names.add_phase(name);
+    Ok(PhasePlan {
+        name: name.clone(),
+        when,
+        finally: *finally,
+        timeout: *timeout,
+        retry: retry.as_deref().map(|retry| parse_retry(retry, &format!("{path}.retry"), names)).transpose()?,
+        steps,
+        groups,
+        continue_on_failure: *finally,
+        rules: names.rules.clone(),
+    })
+}
+
+fn parse_monitors(monitors: &[Monitor], names: &references::KnownNames) -> Result<Vec<MonitorPlan>, PlanError> {
+    if monitors.len() > MAX_MONITORS as usize {
+        return Err(PlanError::new("spec.monitors", format!("must have at most {MAX_MONITORS} items")));
+    }
+    let monitors = crate::monitor::parse(monitors)?;
+    for (index, MonitorPlan { source, .. }) in monitors.iter().enumerate() {
+        names.check_json_references(&source.fields(), &format!("spec.monitors[{index}].{}", source.kind()))?;
+    }
+    Ok(monitors)
+}
+
+/// Returns the memory that running monitors keep, in bytes.
+fn estimate_monitor_memory(monitors: &[Monitor], parameters: &BTreeMap<String, String>) -> usize {
+    tree_bytes(&serde_json::to_vec(&(monitors, parameters)).unwrap_or_default())
+        + MONITOR_BYTES * monitors.len()
+        + soak_expr::PARSED_FACTOR * references::monitor_expressions(monitors).map(String::len).sum::<usize>()
+}
+
+fn parse_retry(retry: &Retry, path: &str, names: &references::KnownNames) -> Result<RetryPlan, PlanError> {
+    let Retry { limit, backoff, when } = retry;
+    let when = when
+        .as_deref()
+        .map(|source| names.parse_condition(source, &names.variables(&["failure"]), &format!("{path}.when")))
+        .transpose()?;
+    Ok(RetryPlan { limit: *limit, backoff: backoff.unwrap_or(DEFAULT_BACKOFF), when })
+}
+
+fn parse_fraction(text: Option<&str>, path: &str) -> Result<Option<f64>, PlanError> {
+    text.map(|text| {
+        text.parse::<f64>().ok().filter(|value| (0.0..=1.0).contains(value)).ok_or_else(|| {
+            PlanError::new(path, format!("must be a decimal from 0 to 1, such as \"0.95\", but is `{text}`"))
+        })
+    })
+    .transpose()
+}
+
+/// Returns the variables that all expressions of a run can use.
+pub fn base_variables() -> VariableNames {
+    VariableNames::new(["run", "cycle", "params", "roles", "clusters", "steps", "phases"])
+}

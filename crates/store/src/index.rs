@@ -1,0 +1,241 @@
+//! Index of the files of a run attempt, and the deletion of expired attempts.
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
+use futures::{FutureExt, TryStreamExt};
+use object_store::{ObjectMeta, path::Path};
+
+use super::{
+    configmap::RecordPart,
+    kube_error::StoreError,
+    objects::{INDEX_FILE, ObjectStoreClient, read_each, record_file_name},
+};
+use soak_api::{
+    limits,
+    records::{Index, IndexSchema, IndexedFile, RunRef, digest},
+    spec::object_store::ArchiveRetention,
+};
+
+/// Maximum number of run attempts that one cleanup reads.
+const MAX_ATTEMPTS: usize = 16_384;
+/// Maximum total length of the paths of these attempts, in bytes.
+const MAX_PATHS_LENGTH: usize = 4 << 20;
+
+/// Run attempt in the object store.
+#[derive(Clone, Debug, PartialEq)]
+struct StoredAttempt {
+    directory: Path,
+    /// Modification time of the index. `None` until the attempt has finished.
+    ended_at: Option<DateTime<Utc>>,
+    bytes: u64,
+}
+
+impl ObjectStoreClient {
+    /// Writes the index of an attempt. All other files must exist.
+    pub async fn write_index(&self, run: &RunRef, now: DateTime<Utc>) -> Result<(), StoreError> {
+        let directory = self.attempt_directory(run);
+        let mut listed = self.list_files(&directory).await?;
+        listed.retain(|file| file.location != self.file_path(run, INDEX_FILE));
+        let files = read_each(listed, |file| self.index_file(run, &directory, file).boxed());
+        let mut files: Vec<IndexedFile> = files.try_filter_map(async |file| Ok(file)).try_collect().await?;
+        files.sort_by(|a, b| a.path.cmp(&b.path));
+        let index = Index { schema: IndexSchema::V1, run: run.clone(), written_at: now, files };
+        let text = serde_json::to_vec_pretty(&index).unwrap_or_default();
+        self.write_file(run, INDEX_FILE, text).await
+    }
+
+    /// Returns the digests of the records of an attempt by file name. The map is empty if the index is missing or invalid, or if the store
+    /// returns a permanent error.
+    pub(super) async fn indexed_digests(&self, run: &RunRef) -> Result<BTreeMap<String, String>, StoreError> {
+        let content = match self.read_file(run, INDEX_FILE).await {
+            Err(StoreError::Permanent(_)) => None,
+            content => content?,
+        };
+        let index = content.and_then(|content| limits::parse::<Index>(&content).ok());
+        Ok(index.into_iter().flat_map(|index| index.files).filter_map(|file| Some((file.path, file.digest?))).collect())
+    }
+
+    /// Returns the digest of the summary in the index of an attempt.
+    pub async fn summary_digest(&self, run: &RunRef) -> Result<Option<String>, StoreError> {
+        Ok(self.indexed_digests(run).await?.remove(&record_file_name(RecordPart::Summary)))
+    }
+
+    async fn index_file(
+        &self,
+        run: &RunRef,
+        directory: &Path,
+        file: ObjectMeta,
+    ) -> Result<Option<IndexedFile>, StoreError> {
+        let Some(path) = relative_path(directory, &file.location) else { return Ok(None) };
+        let is_record = self.parse_path(run, &file.location).is_some();
+        let text = if is_record { self.read_bytes(&file.location).await? } else { None };
+        let digest = text.map(|text| digest(&String::from_utf8_lossy(&text)));
+        Ok(Some(IndexedFile { path, bytes: file.size, digest }))
+    }
+
+    /// Deletes finished run attempts that exceed the retention of the namespace. Keeps the attempt `run`, and the runs with the names in
+    /// `baseline`. Returns the number of deleted attempts.
+    ///
+    /// The index of an attempt is deleted last, so that the next cleanup can continue an interrupted deletion.
+    pub async fn delete_expired(
+        &self,
+        run: &RunRef,
+        baseline: &[String],
+        retention: &ArchiveRetention,
+        now: DateTime<Utc>,
+    ) -> Result<usize, StoreError> {
+        if *retention == ArchiveRetention::default() {
+            return Ok(0);
+        }
+        let root = self.namespace_directory(&run.namespace);
+        let (mut attempts, mut bytes) = (BTreeMap::new(), 0);
+        // The next cleanup handles further attempts.
+        self.for_each_file(&root, |file| {
+            let count = attempts.len();
+            add_file(&mut attempts, &root, &file);
+            bytes += if attempts.len() > count { file.location.as_ref().len() } else { 0 };
+            attempts.len() < MAX_ATTEMPTS && bytes < MAX_PATHS_LENGTH
+        })
+        .await?;
+        let attempts: Vec<StoredAttempt> = attempts.into_values().collect();
+        let mut expired_attempts = find_expired(&attempts, &self.attempt_directory(run), retention, now);
+        let kept: Vec<Path> = baseline.iter().map(|name| root.clone().join(name.as_str())).collect();
+        expired_attempts.retain(|attempt| !kept.iter().any(|run| attempt.directory.prefix_matches(run)));
+        for attempt in &expired_attempts {
+            let index = attempt.directory.clone().join(INDEX_FILE);
+            let files = self.list_files(&attempt.directory).await?.into_iter().map(|file| file.location);
+            for path in files.filter(|path| *path != index).chain([index.clone()]) {
+                self.delete_file(&path).await?;
+            }
+        }
+        Ok(expired_attempts.len())
+    }
+}
+
+fn relative_path(directory: &Path, path: &Path) -> Option<String> {
+    let parts: Vec<String> = path.prefix_match(directory)?.map(|part| part.as_ref().to_owned()).collect();
+    Some(parts.join("/"))
+}
+
+/// Adds a file to its run attempt. The path below the directory of the namespace starts with NAME/UID/aATTEMPT.
+fn add_file(attempts: &mut BTreeMap<Path, StoredAttempt>, root: &Path, file: &ObjectMeta) {
+    let parts: Vec<_> = file.location.prefix_match(root).into_iter().flatten().take(3).collect();
+    if parts.len() < 3 {
+        return;
+    }
+    let directory = parts.into_iter().fold(root.clone(), Path::join);
+    let attempt =
+        attempts.entry(directory.clone()).or_insert_with(|| StoredAttempt { directory, ended_at: None, bytes: 0 });
+    attempt.bytes += file.size;
+    if file.location == attempt.directory.clone().join(INDEX_FILE) {
+        attempt.ended_at = Some(file.last_modified);
+    }
+}
+
+/// Returns the attempts that exceed a limit. Attempts without an index may still be active, so they are kept.
+fn find_expired<'a>(
+    attempts: &'a [StoredAttempt],
+    current: &Path,
+    retention: &ArchiveRetention,
+    now: DateTime<Utc>,
+) -> Vec<&'a StoredAttempt> {
+    let mut ended: Vec<(&StoredAttempt, DateTime<Utc>)> = attempts
+        .iter()
+        .filter_map(|attempt| {
+            // The latest run counts as the newest one even if the clock of the store differs.
+            let is_current = attempt.directory == *current;
+            Some((attempt, if is_current { now } else { attempt.ended_at? }))
+        })
+        .collect();
+    ended.sort_by_key(|(attempt, ended)| (attempt.directory != *current, std::cmp::Reverse(*ended)));
+    let mut bytes = 0_u64;
+    ended
+        .into_iter()
+        .enumerate()
+        .filter(|(index, (attempt, ended))| {
+            bytes = bytes.saturating_add(attempt.bytes);
+            let old = retention.max_age.is_some_and(|age| now - *ended > age.as_chrono());
+            let many = retention.max_runs.is_some_and(|limit| *index >= usize::try_from(limit).unwrap_or(usize::MAX));
+            let large = retention.max_bytes.is_some_and(|limit| bytes > limit);
+            attempt.directory != *current && (old || many || large)
+        })
+        .map(|(_, (attempt, _))| attempt)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use chrono::TimeDelta;
+    use object_store::memory::InMemory;
+
+    use super::*;
+    use crate::{ConfigMapRecord, RecordStore};
+    use soak_api::Duration;
+    use soak_api::records::samples;
+
+    fn attempt(name: &str, ended: Option<i64>, bytes: u64) -> StoredAttempt {
+        StoredAttempt {
+            directory: Path::from(name),
+            ended_at: ended.map(|seconds| DateTime::from_timestamp(seconds, 0).unwrap()),
+            bytes,
+        }
+    }
+
+    fn expired(attempts: &[StoredAttempt], retention: &ArchiveRetention) -> Vec<String> {
+        let now = DateTime::from_timestamp(1_000, 0).unwrap();
+        let found = find_expired(attempts, &Path::from("now"), retention, now);
+        found.iter().map(|attempt| attempt.directory.to_string()).collect()
+    }
+
+    #[test]
+    fn retention_expires_oldest_ended_attempts() {
+        let all = [
+            attempt("now", None, 100),
+            attempt("old", Some(100), 10),
+            attempt("new", Some(900), 10),
+            attempt("middle", Some(500), 10),
+            attempt("runs", None, 1_000),
+        ];
+        let none = ArchiveRetention::default();
+        let age = ArchiveRetention { max_age: Some(Duration::from_secs(600)), ..none.clone() };
+        assert_eq!(expired(&all, &age), ["old"]);
+        assert_eq!(expired(&all, &ArchiveRetention { max_runs: Some(2), ..none.clone() }), ["middle", "old"]);
+        assert_eq!(expired(&all, &ArchiveRetention { max_runs: Some(1), ..none.clone() }).len(), 3);
+        assert_eq!(expired(&all, &ArchiveRetention { max_bytes: Some(120), ..none.clone() }), ["old"]);
+        assert_eq!(expired(&all, &ArchiveRetention { max_bytes: Some(0), ..none.clone() }).len(), 3);
+        assert!(expired(&all, &none).is_empty());
+    }
+
+    #[tokio::test]
+    async fn index_lists_all_files_and_expired_attempt_is_deleted() {
+        let objects = ObjectStoreClient::new(Arc::new(InMemory::new()), Path::from("p"), "memory".into());
+        let (old, new) = (samples::run(), RunRef { uid: "other".into(), ..samples::run() });
+        let record = ConfigMapRecord::from(&samples::record());
+        objects.put(&record).await.unwrap();
+        objects.write_file(&old, "logs/c000012/x.log.gz", b"log".to_vec()).await.unwrap();
+        let now = Utc::now();
+        objects.write_index(&old, now).await.unwrap();
+        objects.write_index(&old, now).await.unwrap();
+        let index: Index =
+            serde_json::from_slice(&objects.read_file(&old, INDEX_FILE).await.unwrap().unwrap()).unwrap();
+        let files: Vec<&str> = index.files.iter().map(|file| file.path.as_str()).collect();
+        assert_eq!(files, ["cycles/c000012.json", "logs/c000012/x.log.gz"]);
+        assert_eq!(index.files[0].digest.as_deref(), Some(record.text().digest()));
+        let retention = ArchiveRetention { max_runs: Some(1), ..ArchiveRetention::default() };
+        assert_eq!(
+            objects.delete_expired(&old, &[], &retention, now + TimeDelta::seconds(1)).await.unwrap(),
+            0,
+            "the latest run is kept"
+        );
+        objects.write_file(&new, "summary.json", b"{}".to_vec()).await.unwrap();
+        let baseline = [old.name.clone()];
+        assert_eq!(objects.delete_expired(&new, &baseline, &retention, now + TimeDelta::seconds(1)).await.unwrap(), 0);
+        assert_eq!(objects.delete_expired(&new, &[], &retention, now + TimeDelta::seconds(1)).await.unwrap(), 1);
+        assert!(!objects.has_record(&old, RecordPart::Cycle(12)).await.unwrap());
+        assert!(objects.has_record(&new, RecordPart::Summary).await.unwrap());
+        assert_eq!(objects.read_file(&old, INDEX_FILE).await.unwrap(), None);
+    }
+}

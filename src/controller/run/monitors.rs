@@ -1,0 +1,211 @@
+//! Starts the monitors of a run, and adds their samples and alerts to the records.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use chrono::{DateTime, Utc};
+use kube::runtime::reflector::ObjectRef;
+
+use super::{cache::RunCache, observe::run_identity, prepare::plans::PlanResult};
+use crate::controller::ControllerContext;
+use soak_actions::monitors::{MonitorCluster, MonitorContext, Monitors};
+use soak_analysis::{Bucket, Series};
+use soak_api::{
+    SoakRun,
+    checkpoint::{RunState, SectionStatus},
+    names::reason,
+    records::{AlertRecord, BucketRecord, MonitorRecord, SeriesRecord},
+};
+use soak_engine::monitor::{self, bucket_width, was_firing_during};
+use soak_limits::memory::CacheMemory;
+use soak_net::cluster::connections::RunClusters;
+use soak_plan::{
+    Plan,
+    monitor::{MonitorObservation, MonitorPlan, PodSeries, VALUE},
+};
+
+/// Number of buckets for the samples of one monitor in a record.
+const RECORD_BUCKETS: usize = 60;
+/// Number of buckets for each resource of a pod in the record of a cycle. The summary has more.
+const POD_BUCKETS: usize = 2;
+
+/// Returns the observations of the monitors. Starts the monitors when the run has started, and stops them when it has
+/// finished.
+pub fn observe(
+    ctx: &ControllerContext,
+    plan: &PlanResult,
+    run: &SoakRun,
+    status: &RunState,
+    (cache, clusters): (&RunCache, &RunClusters),
+) -> BTreeMap<String, MonitorObservation> {
+    let plan = plan.as_ref().ok().filter(|plan| !plan.monitors.is_empty() && !status.phase.is_final());
+    let (Some(plan), Some(started_at)) = (plan, status.started_at) else {
+        cache.stop_monitors();
+        return BTreeMap::new();
+    };
+    let find_cluster = |monitor: &MonitorPlan| monitor_cluster(monitor, status, clusters);
+    let mut observations = cache.observe_monitors(status.monitors(), |monitors| {
+        if monitors.is_running() {
+            return monitors.update_clusters(&plan.monitors, find_cluster);
+        }
+        let context = monitor_context(ctx, plan, run, status, started_at);
+        let mut memory = CacheMemory::for_namespace(&context.namespace);
+        match memory.resize(plan.monitor_memory) {
+            Ok(()) => *monitors = Monitors::start(&plan.monitors, &context, find_cluster).with_memory(memory),
+            // The next reconcile tries it again.
+            Err(error) => monitors.set_error(&plan.monitors, &error.to_string()),
+        }
+    });
+    // The reason why a monitor failed can quote a response of a server.
+    let redactor = cache.redactor(Duration::MAX).unwrap_or_default();
+    for (_, message) in observations.values_mut().filter_map(|observation| observation.error.as_mut()) {
+        *message = redactor.redact(std::mem::take(message));
+    }
+    observations
+}
+
+/// Returns the cluster that a monitor currently watches, according to the roles and the connections.
+fn monitor_cluster(monitor: &MonitorPlan, status: &RunState, clusters: &RunClusters) -> MonitorCluster {
+    let target = monitor::resolve_cluster(monitor, &status.roles).unwrap_or_default();
+    let cluster = match clusters.remote_clusters.get(&target) {
+        Some((_, health)) if health.reason == reason::CONNECTING => Ok(None),
+        Some((_, health)) if !health.is_reachable => Err(format!("cluster {target}: {}", health.message)),
+        _ => clusters.get(&target).map(|cluster| Some(cluster.clone())).map_err(|failure| failure.message),
+    };
+    MonitorCluster { name: target, connection: cluster }
+}
+
+fn monitor_context(
+    ctx: &ControllerContext,
+    plan: &Plan,
+    run: &SoakRun,
+    status: &RunState,
+    started_at: DateTime<Utc>,
+) -> MonitorContext {
+    let identity = run_identity(run);
+    let (wakeups, object) = (ctx.wakeups.clone(), ObjectRef::from_obj(run));
+    MonitorContext {
+        namespace: identity.namespace.clone(),
+        account: identity.account(),
+        started_at,
+        observed_until: monitor::observed_until(status),
+        scope: monitor::scope(plan, run, status.attempt),
+        networks: ctx.step_settings.networks.clone(),
+        wake: Arc::new(move || wakeups.add(object.clone())),
+    }
+}
+
+/// Returns the alerts that fired during a section.
+pub fn section_alerts(status: &RunState, section: &SectionStatus) -> Vec<AlertRecord> {
+    let until = section.finished_at.unwrap_or(DateTime::<Utc>::MAX_UTC);
+    let list = status.alerts.iter().flat_map(|alerts| &alerts.items);
+    list.filter(|alert| was_firing_during(alert, section.started_at, until)).filter_map(AlertRecord::of).collect()
+}
+
+/// Returns the latest alerts of the run.
+pub fn latest_alerts(status: &RunState) -> Vec<AlertRecord> {
+    status.alerts.iter().flat_map(|alerts| &alerts.items).filter_map(AlertRecord::of).collect()
+}
+
+/// Returns the samples of a section.
+pub fn section_samples(
+    plan: &Plan,
+    status: &RunState,
+    section: &SectionStatus,
+    observations: &BTreeMap<String, MonitorObservation>,
+) -> Vec<MonitorRecord> {
+    let until = section.finished_at.map_or(i64::MAX, |at| at.timestamp_millis());
+    let from = section.started_at.timestamp_millis();
+    monitor_records(plan, status, |monitor| {
+        let width = bucket_width(monitor);
+        let (mut series, mut pods) = (Series::new(RECORD_BUCKETS, width), PodSeries::new(POD_BUCKETS, width));
+        if let Some(observation) = observations.get(&monitor.name) {
+            series.merge_range(&observation.series, from, until);
+            pods.merge_range(&observation.pods, from, until);
+        }
+        (series, pods)
+    })
+}
+
+/// Returns the samples of the whole run.
+pub fn run_samples(
+    plan: &Plan,
+    status: &RunState,
+    observations: &BTreeMap<String, MonitorObservation>,
+) -> Vec<MonitorRecord> {
+    monitor_records(plan, status, |monitor| monitor::samples(monitor, status, observations))
+}
+
+fn monitor_records(
+    plan: &Plan,
+    status: &RunState,
+    samples: impl Fn(&MonitorPlan) -> (Series, PodSeries),
+) -> Vec<MonitorRecord> {
+    let record = |monitor: &MonitorPlan| {
+        let (series, pods) = samples(monitor);
+        let mut pods: Vec<_> = pods.pods().iter().map(|pod| pod.map(series_record)).collect();
+        let subjects = pods.iter_mut().filter_map(|it| Some((it.pod.clone(), it.series.remove(VALUE)?))).collect();
+        pods.retain(|pod| !pod.series.is_empty());
+        MonitorRecord {
+            name: monitor.name.clone(),
+            kind: monitor.source.kind().into(),
+            samples: series.buckets().iter().map(|bucket| u64::from(bucket.count)).sum(),
+            fired: status.monitors().iter().find(|it| it.name == monitor.name).map_or(0, |it| it.fired),
+            width_milliseconds: series.width(),
+            buckets: bucket_records(&series),
+            pods,
+            series: subjects,
+        }
+    };
+    plan.monitors.iter().map(record).collect()
+}
+
+fn series_record(series: &Series) -> SeriesRecord {
+    SeriesRecord { width_milliseconds: series.width(), buckets: bucket_records(series) }
+}
+
+fn bucket_records(series: &Series) -> Vec<BucketRecord> {
+    let width = i64::try_from(series.width()).unwrap_or(i64::MAX);
+    let record =
+        |bucket: &Bucket| (bucket.index.saturating_mul(width), bucket.count, bucket.min, bucket.mean, bucket.max);
+    series.buckets().iter().map(record).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::stream;
+    use serde_json::json;
+
+    use super::*;
+    use crate::controller::run::test_operator;
+
+    /// Monitors keep their parsed expressions as long as the run is active.
+    #[test]
+    fn monitors_start_only_if_their_namespace_has_memory() {
+        test_operator::run_with_all_memory(async {
+            let endless = |_| std::future::ready(test_operator::watch(Vec::new(), stream::empty()));
+            let ctx = test_operator::start(endless).await.ctx;
+            let when = format!("response.body == '{}'", "a".repeat(4_000));
+            let alerts: Vec<_> = (0..8).map(|number| json!({"name": format!("A{number}"), "when": when})).collect();
+            let spec = json!({
+                "serviceAccountName": "soak", "cycles": 1,
+                "phases": [{"name": "p", "steps": [{"name": "s", "sleep": {"duration": "1h"}}]}],
+                "monitors": [{"name": "m", "http": {"url": "http://192.0.2.1"}, "alerts": alerts}],
+            });
+            let plan = Ok(Arc::new(Plan::parse(&serde_json::from_value(spec.clone()).unwrap()).unwrap()));
+            let status = RunState { started_at: Some(Utc::now()), ..RunState::default() };
+            let error = |namespace: &str, cache: &RunCache| {
+                let run =
+                    serde_json::from_value(json!({"metadata": {"name": "r", "namespace": namespace}, "spec": spec}));
+                let clusters = cache.connections.clusters(&ctx.clusters);
+                observe(&ctx, &plan, &run.unwrap(), &status, (cache, &clusters)).remove("m")?.error
+            };
+            let caches: [RunCache; 60] = std::array::from_fn(|_| RunCache::default());
+            let started = caches.iter().take_while(|cache| error("attacker", cache).is_none()).count();
+            assert!((1..10).contains(&started), "{started} runs keep 10 MB each");
+            assert!(error("attacker", &caches[started]).unwrap().1.contains("share of the operator's memory"));
+            assert_eq!(error("victim", &RunCache::default()), None);
+            caches[0].stop_monitors();
+            assert_eq!(error("attacker", &caches[started]), None);
+        });
+    }
+}

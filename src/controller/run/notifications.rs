@@ -1,0 +1,334 @@
+//! Sends notifications about runs to the server in `spec.notifications`: any webhook, or Alertmanager.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
+use kube::Resource;
+use serde_json::{Value, json};
+use tokio::time::timeout;
+use tracing::{debug, warn};
+
+use super::{
+    cache::{TaskOutput, TaskResult},
+    observe::run_identity,
+    prepare::template,
+    results::{redaction, stores},
+};
+use crate::controller::ControllerContext;
+use soak_api::{
+    SoakRun,
+    checkpoint::{Notification, NotificationKind, RecordRef, StepState},
+    names::{GROUP, VERSION, event, reason},
+    records::CycleRecord,
+    spec::{
+        monitor::Severity,
+        notifications::{Notifications, ReceiverType},
+    },
+    text,
+};
+use soak_expr::{Scope, render_json};
+use soak_limits::memory;
+use soak_net::request::{self, Request, RequestFailure};
+use soak_plan::{ObjectEvent, ObjectEventType, Plan};
+use soak_store::{RecordPart, StoreError};
+
+/// Maximum duration of one attempt to send a notification.
+const SEND_TIMEOUT: Duration = Duration::from_secs(15);
+/// Maximum time to read the record of the failed step. After it, the notification is sent without the log.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum number of lines of a log in a notification.
+const LOG_LINES: usize = 10;
+/// Maximum length of a log in a notification, in bytes. Some chats limit messages to 4,096 characters.
+const LOG_BYTES: usize = 1_500;
+/// Status codes with which servers reject the content of a request. Another attempt would have the same result.
+const REJECTED: [u64; 3] = [400, 413, 422];
+/// Time after which an alert ends in Alertmanager if the run doesn't end it earlier.
+const ALERT_DURATION: TimeDelta = TimeDelta::hours(24);
+/// Same as [`ALERT_DURATION`] for the alerts of monitors, which the run doesn't end.
+const MONITOR_ALERT_DURATION: TimeDelta = TimeDelta::hours(1);
+
+/// Reason why a notification was not sent.
+#[derive(Debug)]
+pub struct SendFailure {
+    /// Machine-readable reason in CamelCase.
+    pub reason: String,
+    /// Human-readable cause.
+    pub message: String,
+    /// Whether another attempt would have the same result.
+    is_rejected: bool,
+}
+
+impl SendFailure {
+    fn new(reason: &str, message: impl Into<String>) -> Self {
+        Self { reason: reason.into(), message: message.into(), is_rejected: false }
+    }
+}
+
+impl From<RequestFailure> for SendFailure {
+    fn from(failure: RequestFailure) -> Self {
+        Self::new(failure.reason, failure.message)
+    }
+}
+
+/// Failed step of a section, as its record describes it.
+#[derive(Debug, Default)]
+struct FailedStep {
+    name: String,
+    log: String,
+    /// Command that repeats the step.
+    command: String,
+}
+
+/// Sends a notification once. The engine requests it again until the receiver has accepted or rejected it. `plan` is `None` if the
+/// spec is invalid.
+pub async fn send(
+    ctx: &ControllerContext,
+    run: &SoakRun,
+    plan: Option<&Plan>,
+    notification: &Notification,
+) -> TaskResult {
+    let Some(spec) = &run.spec.notifications else { return TaskResult::Retry };
+    let attempt = timeout(SEND_TIMEOUT, try_send(ctx, run, plan, spec, notification)).await;
+    let failure = match attempt {
+        Ok(Ok(())) => return TaskResult::Reported(TaskOutput::NotificationSettled(notification.id.clone())),
+        Ok(Err(failure)) => failure,
+        Err(_) => SendFailure::new(reason::TIMEOUT, format!("no response within {} s", SEND_TIMEOUT.as_secs())),
+    };
+    let SendFailure { message, is_rejected, .. } = failure;
+    warn!(notification = notification.id, error = message, "failed to send a notification");
+    let message = format!("Failed to send a notification: {message}");
+    let note = ObjectEvent { type_: ObjectEventType::Warning, reason: event::NOTIFICATION_FAILED.into(), message };
+    ctx.events.record(run.object_ref(&()), note);
+    if is_rejected {
+        TaskResult::Reported(TaskOutput::NotificationSettled(notification.id.clone()))
+    } else {
+        TaskResult::Retry
+    }
+}
+
+/// Checks the Secret of the receiver without sending a request to it.
+pub async fn check(ctx: &ControllerContext, run: &SoakRun) -> Result<(), SendFailure> {
+    let Some(spec) = &run.spec.notifications else { return Ok(()) };
+    let request = create_request(ctx, run, spec, "application/json", &Value::Null).await?;
+    request.check_host(&ctx.step_settings.networks).map_err(|failure| {
+        SendFailure::new(
+            failure.reason,
+            format!("spec.notifications: the url in Secret {}: {failure}", spec.secret_name),
+        )
+    })
+}
+
+async fn try_send(
+    ctx: &ControllerContext,
+    run: &SoakRun,
+    plan: Option<&Plan>,
+    spec: &Notifications,
+    notification: &Notification,
+) -> Result<(), SendFailure> {
+    let has_failed_step = matches!(notification.kind, NotificationKind::CycleFailed | NotificationKind::RunFinished);
+    let step = match notification.record.filter(|_| has_failed_step) {
+        Some(record) => failed_step(ctx, run, record).await,
+        None => FailedStep::default(),
+    };
+    let variable = notification_variable(run, notification, &step);
+    let (content_type, body) = match (spec.type_, &spec.body) {
+        (ReceiverType::Alertmanager, _) => ("application/json", alerts(run, notification, &variable)),
+        (ReceiverType::Webhook, None) => ("application/cloudevents+json", cloud_event(run, notification, variable)),
+        (ReceiverType::Webhook, Some(template)) => {
+            let scope = scope(run, plan).with("notification", variable);
+            let body = render_json(template, &scope).map_err(|error| SendFailure {
+                is_rejected: true,
+                ..SendFailure::new(reason::INVALID_EXPRESSION, format!("spec.notifications.body: {error}"))
+            })?;
+            ("application/json", body)
+        }
+    };
+    memory::reserve_for_request(&body).map_err(|error| SendFailure::new(reason::OUT_OF_MEMORY, error.to_string()))?;
+    let request = create_request(ctx, run, spec, content_type, &body).await?;
+    let response = request::send(&request, &ctx.step_settings.networks).await?;
+    let status = response["status"].as_u64().unwrap_or_default();
+    if (200..300).contains(&status) {
+        return Ok(());
+    }
+    let hint = if (300..400).contains(&status) { "; redirects are not followed, so set the final URL" } else { "" };
+    let answer: String = response["body"].as_str().unwrap_or_default().trim().chars().take(200).collect();
+    let answer = if answer.is_empty() { answer } else { format!(": {answer}") };
+    let message =
+        redaction::load(ctx, run).await.redact(format!("the server responded with status {status}{hint}{answer}"));
+    Err(SendFailure {
+        is_rejected: REJECTED.contains(&status),
+        ..SendFailure::new(reason::UNEXPECTED_RESPONSE, message)
+    })
+}
+
+/// Returns the request to the receiver. Its address and token are in a Secret that the service account of the run can read.
+async fn create_request(
+    ctx: &ControllerContext,
+    run: &SoakRun,
+    spec: &Notifications,
+    content_type: &str,
+    body: &Value,
+) -> Result<Request, SendFailure> {
+    let name = &spec.secret_name;
+    let invalid = |problem: String| {
+        SendFailure::new(reason::SECRET_INVALID, format!("spec.notifications.secretName: Secret {name}: {problem}"))
+    };
+    let secret = stores::read_secret(ctx.clusters.operator_cluster(), &run_identity(run), name).await;
+    let secret = secret.map_err(|failure| {
+        let message = format!("spec.notifications.secretName: failed to read Secret {name}: {failure}");
+        SendFailure::new(failure.class.reason(), message)
+    })?;
+    // Files from which Secrets are created usually end with a line break.
+    let entry = |key: &str| secret.get(key).map(|value| value.trim()).filter(|value| !value.is_empty());
+    let url = entry("url").ok_or_else(|| invalid("the key `url` is required".into()))?;
+    let url = match spec.type_ {
+        ReceiverType::Webhook => url.to_owned(),
+        ReceiverType::Alertmanager => format!("{}/api/v2/alerts", url.trim_end_matches('/')),
+    };
+    let authorization = entry("token").map(|token| format!("Bearer {token}"));
+    let headers = authorization.iter().map(|value| ("authorization", value.as_str()));
+    let headers = headers.chain([("content-type", content_type)]);
+    let authority = entry("ca.crt").map(str::to_owned);
+    let request = Request::new(&url, Some("POST"), headers, Some(body.to_string()), authority).map_err(invalid)?;
+    Ok(request.without_redirects())
+}
+
+fn scope(run: &SoakRun, plan: Option<&Plan>) -> Scope {
+    let status = run.status.clone().unwrap_or_default();
+    plan.map_or_else(
+        || {
+            let metadata = &run.metadata;
+            let (name, namespace, uid) = (&metadata.name, &metadata.namespace, &metadata.uid);
+            let run = json!({"name": name, "namespace": namespace, "uid": uid, "attempt": status.attempt});
+            Scope::new().with("run", run).with("params", json!({}))
+        },
+        |plan| soak_plan::scope(plan, run, &status),
+    )
+}
+
+/// Returns the failed step of a section from its record. Without the record, the result is empty.
+async fn failed_step(ctx: &ControllerContext, run: &SoakRun, record: RecordRef) -> FailedStep {
+    match timeout(RECORD_TIMEOUT, read_record(ctx, run, record)).await {
+        Ok(Ok(Some(record))) => find_failed_step(&record),
+        Ok(Ok(None)) | Err(_) => FailedStep::default(),
+        Ok(Err(error)) => {
+            debug!(%error, "failed to read the record for a notification");
+            FailedStep::default()
+        }
+    }
+}
+
+async fn read_record(
+    ctx: &ControllerContext,
+    run: &SoakRun,
+    record: RecordRef,
+) -> Result<Option<CycleRecord>, StoreError> {
+    let part = RecordPart::from((record.section, record.cycle));
+    let reference = template::run_ref(run, run.status.as_ref().map_or(0, |status| status.attempt));
+    if let Some(stored) = ctx.stores.config_maps.get(&reference, part).await? {
+        return Ok(stored.cycle().ok());
+    }
+    match ctx.stores.object_store(ctx.clusters.operator_cluster(), run).await? {
+        Some(objects) => objects.section_record(&reference, part).await,
+        None => Ok(None),
+    }
+}
+
+/// Returns the step that the failure of the section names, or the first failed one.
+fn find_failed_step(record: &CycleRecord) -> FailedStep {
+    let mut steps = record.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
+    let failed = record.cause().or_else(|| steps.find(|(_, step)| step.state == StepState::Failed));
+    let Some((phase, step)) = failed else { return FailedStep::default() };
+    let log = step.log.as_ref().map_or("", |log| text::tail(log.text.trim_end(), LOG_BYTES));
+    let lines: Vec<&str> = log.lines().collect();
+    FailedStep {
+        name: format!("{}/{}", phase.name, step.name),
+        log: lines[lines.len().saturating_sub(LOG_LINES)..].join("\n"),
+        command: step.reproduce.clone().unwrap_or_default(),
+    }
+}
+
+/// Returns the variable `notification` of the template. All fields are always set, so that templates need no conditions.
+fn notification_variable(run: &SoakRun, notification: &Notification, step: &FailedStep) -> Value {
+    let Notification { id, kind, at, severity, reason, message, subject, record, omitted, released_at: _ } =
+        notification;
+    let FailedStep { name, log, command } = step;
+    let run = format!(
+        "{}/{}",
+        run.metadata.namespace.as_deref().unwrap_or_default(),
+        run.metadata.name.as_deref().unwrap_or_default()
+    );
+    let mut lines = vec![format!("SoakRun {run}: {message}")];
+    if *omitted > 0 {
+        lines.push(format!("Similar notifications that were omitted: {omitted}"));
+    }
+    for (title, value) in [("Step: ", name), ("Log:\n", log), ("Reproduce: ", command)] {
+        if !value.is_empty() {
+            lines.push(format!("{title}{value}"));
+        }
+    }
+    json!({
+        "id": id, "type": kind.as_str(), "time": format_time(*at), "severity": severity.as_str(), "subject": subject,
+        "cycle": record.map_or(0, |record| record.cycle), "step": name, "reason": reason, "message": message,
+        "log": log, "command": command, "omitted": omitted, "text": lines.join("\n"),
+    })
+}
+
+fn format_time(at: DateTime<Utc>) -> String {
+    at.to_rfc3339_opts(SecondsFormat::Millis, true)
+}
+
+/// Returns an event in the JSON format of `CloudEvents` 1.0.
+fn cloud_event(run: &SoakRun, notification: &Notification, mut data: Value) -> Value {
+    let metadata = &run.metadata;
+    let (name, namespace) =
+        (metadata.name.as_deref().unwrap_or_default(), metadata.namespace.as_deref().unwrap_or_default());
+    let uid = metadata.uid.as_deref().unwrap_or_default();
+    data["run"] = json!({"name": name, "namespace": namespace, "uid": uid});
+    json!({
+        "specversion": "1.0",
+        "id": format!("{uid}-{}", notification.id),
+        "source": format!("/apis/{GROUP}/{VERSION}/namespaces/{namespace}/soakruns/{name}"),
+        "type": format!("dev.soak.run.{}", notification.kind.as_str()),
+        "time": format_time(notification.at),
+        "datacontenttype": "application/json",
+        "data": data,
+    })
+}
+
+/// Returns the alerts for Alertmanager. An alert with the same labels and an end time in the past ends an earlier one.
+fn alerts(run: &SoakRun, notification: &Notification, variable: &Value) -> Value {
+    let alert = |name: &str, severity: Severity, duration: TimeDelta| {
+        let mut labels: BTreeMap<&str, String> = BTreeMap::from([
+            ("alertname", name.to_owned()),
+            ("severity", severity.as_str().to_lowercase()),
+            ("namespace", run.metadata.namespace.clone().unwrap_or_default()),
+            ("run", run.metadata.name.clone().unwrap_or_default()),
+        ]);
+        if !notification.subject.is_empty() {
+            labels.insert("subject", notification.subject.clone());
+        }
+        let mut alert = json!({"labels": labels, "endsAt": format_time(notification.at + duration)});
+        if duration > TimeDelta::zero() {
+            alert["startsAt"] = json!(format_time(notification.at));
+            alert["annotations"] = json!({"summary": variable["message"], "description": variable["text"]});
+        }
+        alert
+    };
+    let failing = |duration| alert("SoakCycleFailed", Severity::Warning, duration);
+    let severity = notification.severity;
+    match notification.kind {
+        NotificationKind::CycleFailed => json!([failing(ALERT_DURATION)]),
+        NotificationKind::Recovered => json!([failing(TimeDelta::zero())]),
+        NotificationKind::AlertFiring => json!([alert("SoakAlertFiring", severity, MONITOR_ALERT_DURATION)]),
+        NotificationKind::FaultNotReverted => json!([alert("SoakFaultNotReverted", severity, ALERT_DURATION)]),
+        // A successful run is no reason for an alert.
+        NotificationKind::RunFinished if severity == Severity::Info => json!([failing(TimeDelta::zero())]),
+        NotificationKind::RunFinished => {
+            json!([failing(TimeDelta::zero()), alert("SoakRunUnsuccessful", severity, ALERT_DURATION)])
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

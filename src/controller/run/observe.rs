@@ -1,0 +1,273 @@
+//! Collects the observations of a run from caches, without sending requests.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use chrono::{DateTime, Utc};
+
+use super::{
+    cache::{RunCache, UNKNOWN_GRACE_PERIOD, ValidationKey},
+    monitors,
+    prepare::plans::PlanResult,
+};
+use crate::controller::ControllerContext;
+use soak_actions::steps::{self, RunIdentity, StepContext};
+use soak_api::{
+    SoakRun,
+    checkpoint::{RunState, StepState},
+    names::{FINALIZER, reason},
+};
+use soak_expr::Scope;
+use soak_limits::clock;
+use soak_net::cluster::{
+    OPERATOR_CLUSTER,
+    connections::{ConnectionHealth, RunClusters},
+};
+use soak_plan::{ClusterObservation, Observations, Plan, StepKey, StepObservation};
+
+/// Returns the current observations of a run.
+pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache: &RunCache) -> Observations {
+    let namespace = run.metadata.namespace.as_deref().unwrap_or_default();
+    let uid = run.metadata.uid.as_deref().unwrap_or_default();
+    let status = run.status.clone().unwrap_or_default();
+    let digest = plan.as_ref().map_or_else(|_| String::new(), |plan| plan.digest.clone());
+    let active_steps = live_steps(&status);
+    if is_completed(run, &status) {
+        cache.connections.disconnect();
+        cache.drop_redactor();
+    } else if let Ok(plan) = plan {
+        let identity = run_identity(run);
+        cache.connections.connect(
+            &ctx.clusters,
+            plan,
+            &identity.account(),
+            &identity.run_ref(),
+            &status.tracked_objects,
+        );
+    }
+    let clusters = cache.connections.clusters(&ctx.clusters);
+    if cache.connections.update_health(&clusters) {
+        cache.clear_all_backoffs();
+    }
+    let tracked_objects: Vec<String> = status.tracked_objects.iter().map(soak_plan::object_key).collect();
+    cache.retain(status.attempt, &active_steps, &tracked_objects, &status.records.pending_upload);
+    let cached = cache.observations(&ValidationKey { attempt: soak_engine::run_attempt(run), digest });
+    // The monitors must receive new credentials before the steps are observed.
+    let monitors = monitors::observe(ctx, plan, run, &status, (cache, &clusters));
+    // A watch can catch up at any time, so this check must precede the observation of the steps.
+    let is_outdated = |key: &&StepKey| cache.step(key).handle.is_some_and(|handle| handle.is_outdated());
+    let outdated_steps = active_steps.iter().filter(is_outdated).cloned().collect();
+    let steps = match plan {
+        Ok(plan) if !active_steps.is_empty() => {
+            observe_steps(ctx, plan, run, &status, (cache, &clusters), active_steps)
+        }
+        _ => BTreeMap::new(),
+    };
+    let reconnected_at = ctx.clusters.operator_cluster().pods.reconnected_at().max(cache.failures.interrupted_at());
+    Observations {
+        since: Some(cache.observed_since()),
+        interrupted_at: reconnected_at.max(soak_limits::clock::resumed_at()),
+        reconnected_at,
+        request_failed_at: cached.request_failed_at,
+        // The reconciler knows the stored spec.
+        spec_changed: false,
+        steps,
+        outdated_steps,
+        validation: cached.validation,
+        record_section: cached.record.0,
+        record: cached.record.1,
+        summary: cached.summary,
+        uploads: cached.forwarding,
+        deleted_objects: cached.deleted_objects,
+        pending_deletions: cached.deletion_problems,
+        settled_notifications: cached.settled_notifications,
+        monitors,
+        workers: cache.workers.observe(status.attempt),
+        clusters: plan.as_ref().map(|plan| observe_clusters(ctx, plan, run, &clusters)).unwrap_or_default(),
+        mutex: cached.mutex,
+        pods: clusters
+            .all()
+            .filter(|(_, cluster)| cluster.pods.is_synced())
+            .flat_map(|(target, cluster)| steps::observe_pods(target, cluster, namespace, uid))
+            .collect(),
+    }
+}
+
+/// Returns whether the run has finished and its cleanup is complete.
+fn is_completed(run: &SoakRun, status: &RunState) -> bool {
+    status.phase.is_final() && !run.metadata.finalizers.iter().flatten().any(|it| it == FINALIZER)
+}
+
+fn observe_clusters(
+    ctx: &ControllerContext,
+    plan: &Plan,
+    run: &SoakRun,
+    clusters: &RunClusters,
+) -> BTreeMap<String, ClusterObservation> {
+    let deleting = run.metadata.deletion_timestamp.is_some();
+    let observations = plan.clusters.items.iter().map(|target| {
+        let observation = match clusters.remote_clusters.get(&target.name) {
+            // The operator's cluster is always reachable, because the operator can't observe anything without it.
+            None => ClusterObservation {
+                reachable: true,
+                reason: reason::REACHABLE.into(),
+                version: Some(ctx.kubernetes_version.lock().clone()),
+                cluster_id: OPERATOR_CLUSTER.into(),
+                ..ClusterObservation::default()
+            },
+            Some((
+                cluster,
+                ConnectionHealth {
+                    is_reachable: reachable,
+                    reason,
+                    message,
+                    version,
+                    latency_milliseconds,
+                    checked_at,
+                    outage,
+                },
+            )) => ClusterObservation {
+                reachable: *reachable,
+                reason: reason.clone(),
+                message: message.clone(),
+                version: version.clone(),
+                latency_milliseconds: *latency_milliseconds,
+                checked_at: *checked_at,
+                outage: outage.clone(),
+                cluster_id: cluster.as_ref().map_or_else(String::new, |cluster| cluster.identity.to_string()),
+                secret: target.secret_ref.as_ref().map_or_else(String::new, |it| format!("{}/{}", it.name, it.key)),
+                pods_unknown: target.runs_pods
+                    && match cluster {
+                        Some(cluster) => !cluster.pods.is_synced(),
+                        // The Secret was deleted with the run, so only earlier connections can show pods.
+                        None if deleting && reason == reason::SECRET_NOT_FOUND => {
+                            clusters.previous_clusters.values().any(|cluster| !cluster.pods.is_synced())
+                        }
+                        None => true,
+                    },
+            },
+        };
+        (target.name.clone(), observation)
+    });
+    observations.collect()
+}
+
+fn observe_steps(
+    ctx: &ControllerContext,
+    plan: &Plan,
+    run: &SoakRun,
+    status: &RunState,
+    (cache, clusters): (&RunCache, &RunClusters),
+    active_steps: Vec<StepKey>,
+) -> BTreeMap<StepKey, StepObservation> {
+    let identity = run_identity(run);
+    let scope = soak_plan::scope(plan, run, status);
+    // The redactor was loaded before the step started.
+    let redactor = cache.redactor(Duration::MAX).unwrap_or_default();
+    let mut observations = BTreeMap::new();
+    for key in active_steps {
+        let cached = cache.step(&key);
+        let observed = match (cached.final_observation, cached.handle) {
+            (Some(observation), _) => observation,
+            (None, Some(handle)) if !handle.is_alive() => {
+                cache.drop_handle(&key);
+                StepObservation::Unknown
+            }
+            (None, Some(handle)) => {
+                let scope = soak_plan::step_scope(plan, &key, &scope);
+                let Some(context) = step_context(ctx, plan, status, &identity, clusters, &key, &scope) else {
+                    continue;
+                };
+                redactor.redact_observation(steps::observe(&context, &handle, clock::now()))
+            }
+            (None, None) => cached
+                .waiting_message
+                .map_or(StepObservation::Unknown, |message| StepObservation::Running { since: None, message }),
+        };
+        let is_unknown = observed == StepObservation::Unknown;
+        let is_new = cache.update_unknown_duration(&key, is_unknown) < UNKNOWN_GRACE_PERIOD;
+        observations.insert(key, if is_unknown && is_new { StepObservation::Searching } else { observed });
+    }
+    observations
+}
+
+/// Returns the next time at which a pending pod times out, for example because its image can't be pulled. No watch
+/// event reports this.
+pub fn next_pending_deadline(ctx: &ControllerContext, cache: &RunCache, run: &SoakRun) -> Option<DateTime<Utc>> {
+    let clusters = cache.connections.clusters(&ctx.clusters);
+    let active_steps = run.status.as_ref().map(live_steps).unwrap_or_default();
+    let identity = run_identity(run);
+    let now = clock::now();
+    active_steps
+        .iter()
+        .flat_map(|key| clusters.all().filter_map(|(_, cluster)| steps::next_check_at(cluster, &identity, key)))
+        .filter(|at| *at > now)
+        .min()
+}
+
+/// Returns the step attempts that are active according to the status.
+pub fn live_steps(status: &RunState) -> Vec<StepKey> {
+    let Some(section) = &status.current_section else { return Vec::new() };
+    let mut active = Vec::new();
+    for phase in &section.phases {
+        for step in phase.steps.iter().filter(|step| matches!(step.state, StepState::Active | StepState::Stopping)) {
+            active.push(StepKey {
+                run_attempt: status.attempt,
+                section: section.section,
+                cycle: section.cycle,
+                phase: phase.name.clone(),
+                step: step.name.clone(),
+                attempt: step.attempt,
+            });
+        }
+    }
+    active
+}
+
+/// Returns the identity of the run for its steps.
+pub fn run_identity(run: &SoakRun) -> RunIdentity {
+    let metadata = &run.metadata;
+    RunIdentity {
+        name: metadata.name.clone().unwrap_or_default(),
+        namespace: metadata.namespace.clone().unwrap_or_default(),
+        uid: metadata.uid.clone().unwrap_or_default(),
+        service_account: run.spec.service_account_name.clone(),
+    }
+}
+
+/// Returns the context to start and observe an active step attempt. Returns `None` if the spec has no such step or its
+/// cluster is not available.
+pub fn step_context<'a>(
+    ctx: &'a ControllerContext,
+    plan: &'a Plan,
+    status: &RunState,
+    identity: &'a RunIdentity,
+    clusters: &'a RunClusters,
+    key: &'a StepKey,
+    scope: &'a Scope,
+) -> Option<StepContext<'a>> {
+    let step_plan = plan.step(key.section, &key.phase, &key.step)?;
+    let step = status
+        .current_section
+        .iter()
+        .flat_map(|section| &section.phases)
+        .filter(|phase| phase.name == key.phase)
+        .flat_map(|phase| &phase.steps)
+        .find(|step| step.name == key.step)?;
+    let step_cluster = step.cluster.as_deref().unwrap_or_default();
+    let cluster_name = if step_plan.action.runs_on_operator_cluster() { "" } else { step_cluster };
+    Some(StepContext {
+        run: identity,
+        key,
+        step: step_plan,
+        scope,
+        cluster: clusters
+            .get_by_identity(cluster_name, if cluster_name.is_empty() { "" } else { &step.cluster_id })
+            .ok()?,
+        kubeconfig: plan.clusters.secret_ref(step_cluster),
+        settings: &ctx.step_settings,
+        has_external_writes: plan.has_external_writes(),
+        started_at: step.started_at.unwrap_or_default(),
+        has_started: step.has_started,
+        stop_requested_at: step.stop_requested_at,
+    })
+}

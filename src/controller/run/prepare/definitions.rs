@@ -1,0 +1,72 @@
+//! Cache of the versions that CRDs serve. Definitions are large, and each run reads some of them
+//! when it starts.
+
+use std::{
+    num::NonZeroUsize,
+    time::{Duration, Instant},
+};
+
+use k8s_openapi::{
+    apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+};
+use kube::{Api, Client};
+use lru::LruCache;
+use parking_lot::Mutex;
+
+use soak_limits::fair::FairSemaphore;
+
+/// Maximum number of cached definitions.
+const MAX_DEFINITIONS: NonZeroUsize = NonZeroUsize::new(256).expect("not zero");
+
+/// Maximum number of concurrent reads. Runs that start together would otherwise all read the same definition.
+const MAX_READS: usize = 8;
+
+/// Time for which a definition is not checked again.
+const TTL: Duration = Duration::from_secs(10);
+
+/// CRD without its schemas.
+#[derive(Clone)]
+pub struct Definition {
+    pub metadata: ObjectMeta,
+    /// Versions that the API server serves.
+    pub served: Vec<String>,
+}
+
+/// Cache of definitions.
+pub struct DefinitionCache {
+    /// Definitions by name, with the time of their last check.
+    known: Mutex<LruCache<String, (Instant, Definition)>>,
+    reads: FairSemaphore,
+}
+
+impl DefinitionCache {
+    pub fn new() -> Self {
+        Self { known: Mutex::new(LruCache::new(MAX_DEFINITIONS)), reads: FairSemaphore::new(MAX_READS) }
+    }
+
+    /// Returns a definition that was checked less than [`TTL`] ago, or `None` if it can't be read. Reads the whole
+    /// definition only if it has changed. `namespace` is that of the run.
+    pub async fn get(&self, client: &Client, namespace: &str, name: &str) -> Option<Definition> {
+        let _permit = self.reads.acquire(namespace).await;
+        let known = match self.known.lock().get(name).cloned() {
+            Some((checked_at, known)) if checked_at.elapsed() < TTL => return Some(known),
+            known => known.map(|(_, known)| known),
+        };
+        let (api, checked_at) = (Api::<CustomResourceDefinition>::all(client.clone()), Instant::now());
+        let metadata = api.get_metadata_opt(name).await.ok()??.metadata;
+        let unchanged =
+            known.filter(|it| (&it.metadata.uid, it.metadata.generation) == (&metadata.uid, metadata.generation));
+        let definition = if let Some(known) = unchanged {
+            Definition { metadata, ..known }
+        } else {
+            let CustomResourceDefinition { metadata, spec, .. } = api.get_opt(name).await.ok()??;
+            Definition {
+                metadata,
+                served: spec.versions.into_iter().filter(|it| it.served).map(|it| it.name).collect(),
+            }
+        };
+        self.known.lock().put(name.to_owned(), (checked_at, definition.clone()));
+        Some(definition)
+    }
+}

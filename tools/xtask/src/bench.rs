@@ -1,0 +1,231 @@
+//! `cargo xtask bench`: performance measurements of a release build (docs/development/performance.md).
+
+use std::{
+    fs,
+    path::Path,
+    process::{Command, Stdio},
+    time::Instant,
+};
+
+use anyhow::{Context, Result, bail, ensure};
+use serde_json::{Value, json};
+
+use crate::{
+    checks::suite, cluster, examples::manifests, images::operator_image, kubectl::Kubectl, operator, tools, workspace,
+};
+
+/// Names of all benchmarks, in the order in which they run.
+const BENCHMARKS: [&str; 14] = [
+    BUILD,
+    ANALYSIS,
+    VERDICTS,
+    REPORT,
+    LOAD,
+    manifests::NAME,
+    NEIGHBOR,
+    "start",
+    "step-latency",
+    "throughput",
+    "requests",
+    "growth",
+    "scale",
+    "recovery",
+];
+const ANALYSIS: &str = "analysis";
+const VERDICTS: &str = "verdicts";
+const REPORT: &str = "report";
+const LOAD: &str = "load";
+const BUILD: &str = "build";
+const NEIGHBOR: &str = "neighbor";
+/// Benchmarks that use the development build.
+const WITHOUT_RELEASE: [&str; 3] = [BUILD, manifests::NAME, NEIGHBOR];
+
+/// Returns whether a benchmark needs a cluster.
+fn needs_cluster(name: &str) -> bool {
+    ![BUILD, ANALYSIS, VERDICTS, REPORT, LOAD].contains(&name)
+}
+
+/// Options of `cargo xtask bench`.
+#[derive(clap::Args)]
+pub struct Options {
+    /// Benchmark: build, analysis, verdicts, report, load, manifests, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    name: Option<String>,
+    /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
+    #[arg(long, default_value = "bench")]
+    cluster: String,
+    /// Don't measure the size of the image in `start`. Building the image takes minutes.
+    #[arg(long)]
+    no_image: bool,
+    /// Number of active runs in `scale` and `recovery`. Defaults to 10,000.
+    #[arg(long)]
+    runs: Option<usize>,
+    /// Number of cycles in `growth` and `analysis`. Defaults to 10,000.
+    #[arg(long)]
+    cycles: Option<u64>,
+    /// Manifest in `manifests`, such as `restarts`. Defaults to all.
+    #[arg(long)]
+    manifest: Option<String>,
+}
+
+/// Runs one or all benchmarks, and prints the results as JSON. For all benchmarks, also prints a table.
+///
+/// # Errors
+///
+/// Returns an error if a benchmark fails. Missed goals are only reported.
+pub fn run(options: &Options) -> Result<()> {
+    let names: Vec<&str> = match &options.name {
+        None => BENCHMARKS.to_vec(),
+        Some(name) => match BENCHMARKS.iter().find(|benchmark| *benchmark == name) {
+            Some(benchmark) => vec![benchmark],
+            None => bail!("benchmark {name} does not exist; must be one of {}", BENCHMARKS.join(", ")),
+        },
+    };
+    let uses_cluster = names.iter().any(|name| needs_cluster(name));
+    if !names.iter().all(|name| WITHOUT_RELEASE.contains(name)) {
+        eprintln!("building the release");
+        // With only one of the packages, dependencies would have other features and be built again.
+        let build = ["build", "--quiet", "--profile=dist", "--package=soak-bench", "--package=soak-operator"];
+        // In `load`, only the worker is measured.
+        let only_operator = (names == [LOAD]).then_some("--bin=soak-operator");
+        workspace::run("cargo", &[&build, only_operator.as_slice()].concat(), &[])?;
+    }
+    let cluster = if uses_cluster {
+        let cluster = cluster::up(&cluster::Options::named(&options.cluster))?;
+        operator::install_crds(&Kubectl::new(&cluster.kubectl, &cluster.kubeconfig))?;
+        Some(cluster)
+    } else {
+        None
+    };
+    let (mut lines, mut failed) = (Vec::new(), Vec::new());
+    for name in names {
+        eprintln!("== {name}");
+        let line = match measure(name, cluster.as_ref(), options) {
+            Ok(line) => line,
+            Err(error) => {
+                eprintln!("  failed: {error:#}");
+                failed.push(name);
+                continue;
+            }
+        };
+        for missed in line["missed"].as_array().into_iter().flatten() {
+            eprintln!("  missed: {}", missed.as_str().unwrap_or_default());
+        }
+        lines.push(line);
+    }
+    if options.name.is_none() {
+        println!("{}", table(&lines));
+    }
+    // Print a JSON object for one benchmark, and a list for several.
+    println!("{}", if lines.len() == 1 { lines.remove(0) } else { Value::Array(lines) });
+    ensure!(failed.is_empty(), "failed benchmarks: {}", failed.join(", "));
+    Ok(())
+}
+
+fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) -> Result<Value> {
+    match (name, cluster) {
+        (BUILD, _) => return Ok(at_most(BUILD, "incrementalSeconds", measure_rebuild()?, 15.0)),
+        (NEIGHBOR, Some(cluster)) => {
+            return Ok(at_most(NEIGHBOR, "neighborSlowdown", suite::attack_neighbor(cluster)?, 1.1));
+        }
+        (LOAD, _) => {
+            let mut command = load_command(&workspace::target().join("dist/soak-operator"))?;
+            command.arg("--compare-with").args([tools::path("vegeta")?, tools::oha()?, tools::debian("wrk")?]);
+            return last_line(command);
+        }
+        (manifests::NAME, Some(cluster)) => return manifests::run(cluster, options.manifest.as_deref()),
+        _ => {}
+    }
+    let release = workspace::target().join("dist");
+    let mut command = Command::new(release.join("soak-bench"));
+    command.arg(name);
+    if let Some(cluster) = cluster.filter(|_| needs_cluster(name)) {
+        command.arg("--kubeconfig").arg(&cluster.kubeconfig).arg("--operator").arg(release.join("soak-operator"));
+    }
+    if name == "start" && !options.no_image {
+        command.arg("--image").arg(operator_image::released()?);
+    }
+    if name == REPORT {
+        command
+            .arg("--chromium")
+            .arg(tools::debian("chromium")?)
+            .arg("--directory")
+            .arg(workspace::target().join("bench-report"));
+    }
+    if let Some(runs) = options.runs.filter(|_| needs_cluster(name)) {
+        command.args(["--runs", &runs.to_string()]);
+    }
+    if let Some(cycles) = options.cycles.filter(|_| ![VERDICTS, REPORT].contains(&name)) {
+        command.args(["--cycles", &cycles.to_string()]);
+    }
+    last_line(command)
+}
+
+/// Compares the counts and percentiles of a worker for development with exact ones.
+///
+/// # Errors
+///
+/// Returns an error if they differ.
+pub fn check_load_accuracy() -> Result<()> {
+    let missed = &last_line(load_command(&workspace::binary("soak-operator")?)?)?["missed"];
+    ensure!(*missed == json!([]), "wrong results: {missed}");
+    Ok(())
+}
+
+fn load_command(operator: &Path) -> Result<Command> {
+    let mut command = Command::new(workspace::binary("soak-bench")?);
+    command.arg(LOAD).arg("--operator").arg(operator).arg("--nginx").arg(tools::nginx()?).arg("--k6").arg(tools::k6()?);
+    command.arg("--directory").arg(workspace::target().join("bench-load"));
+    Ok(command)
+}
+
+/// Runs `soak-bench`, and returns its results.
+fn last_line(mut command: Command) -> Result<Value> {
+    let output =
+        command.stdin(Stdio::null()).stderr(Stdio::inherit()).output().context("failed to start soak-bench")?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    if !output.status.success() {
+        bail!("soak-bench failed with {}", output.status);
+    }
+    serde_json::from_str(text.lines().last().unwrap_or_default()).context("the last line of soak-bench is not JSON")
+}
+
+/// Returns the seconds that the build and the tests of the engine take after a state machine has changed. Restores the changed file.
+fn measure_rebuild() -> Result<f64> {
+    const FILE: &str = "crates/engine/src/run/mod.rs";
+    let test = || {
+        let (start, arguments) = (Instant::now(), ["test", "--quiet", "--package=soak-engine", "--lib"]);
+        workspace::run("cargo", &arguments, &[("CARGO_INCREMENTAL", "1")]).map(|()| start.elapsed().as_secs_f64())
+    };
+    let (path, original) = (workspace::root().join(FILE), workspace::read(FILE)?);
+    let changed = original.replace("MAX_ADVANCES: usize = ", "MAX_ADVANCES: usize = 1 + ");
+    ensure!(changed != original, "{FILE} no longer has the constant that this benchmark changes");
+    test()?;
+    fs::write(&path, changed)?;
+    let seconds = test();
+    fs::write(&path, original)?;
+    seconds
+}
+
+/// Returns the results of a benchmark with one measurement.
+fn at_most(benchmark: &str, name: &str, value: f64, goal: f64) -> Value {
+    let value = (value * 1e3).round() / 1e3;
+    let missed = (value > goal).then(|| format!("{name} is {value}; the goal is at most {goal}"));
+    json!({"bench": benchmark, name: value, "missed": missed.as_slice()})
+}
+
+/// Returns a table with the results of all benchmarks.
+fn table(lines: &[Value]) -> String {
+    let mut rows = vec![format!("{:<14} {:<26} {:>12}", "benchmark", "result", "value")];
+    for line in lines {
+        let benchmark = line["bench"].as_str().unwrap_or_default();
+        for (name, value) in line.as_object().into_iter().flatten() {
+            if value.is_number() {
+                rows.push(format!("{benchmark:<14} {name:<26} {value:>12}"));
+            }
+        }
+        for missed in line["missed"].as_array().into_iter().flatten() {
+            rows.push(format!("{benchmark:<14} MISSED: {}", missed.as_str().unwrap_or_default()));
+        }
+    }
+    rows.join("\n")
+}

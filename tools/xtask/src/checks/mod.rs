@@ -1,0 +1,7 @@
+//! Groups of `cargo xtask test`.
+
+pub(crate) mod audit;
+pub(crate) mod faults;
+pub(crate) mod linters;
+pub(crate) mod suite;
+pub(crate) mod text;

@@ -1,0 +1,341 @@
+//! `cargo xtask test`: all tests, or one group of them.
+
+use std::{
+    io::{BufRead, BufReader},
+    path::Path,
+    process::Stdio,
+    thread,
+    time::Instant,
+};
+
+use anyhow::{Context, Result, anyhow, bail};
+use clap::ValueEnum;
+use serde_json::{Value, json};
+
+use crate::{
+    bench,
+    checks::{audit, faults, linters, text},
+    cluster::{self, Running},
+    examples::{ci_soak, hub_switchover, web_service},
+    generate,
+    images::{
+        image::{self, ImageSpec},
+        load_images, operator_image, toxiproxy,
+    },
+    tools, workspace,
+};
+
+/// Cluster in which the tests run.
+const CLUSTER: &str = "test";
+/// Cluster for the example web-service, whose measurements need the whole machine.
+const WEB_SERVICE_CLUSTER: &str = "service";
+/// Cluster for the fault campaign.
+const CAMPAIGN_CLUSTER: &str = "faulty";
+/// Long tests, which mostly wait. They run at the same time as the others.
+const LONG_TESTS: [&str; 6] = ["consistency::", "crash::", "lifecycle::", "loads::", "object_store::", "many_cycles::"];
+/// Attacks on an operator that watches all namespaces. No other test can run at the same time.
+const EXCLUSIVE_TESTS: &str = "neighbor::";
+/// Tests that run at the same time in each of the two processes. They mostly wait, so there can be more than cores.
+const THREADS: &str = "--test-threads=3";
+/// Go programs that the tests need in addition to those of a cluster.
+const TOOLS: [&str; 4] = ["helm", "kwok", "toxiproxy-server", "versitygw"];
+
+/// Groups of tests, in the order in which they run.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Group {
+    /// Formatting and lints.
+    Lint,
+    /// Secrets, scripts, workflows and dependencies. Requires micromamba, or actionlint and cargo-deny.
+    Audit,
+    /// Unit tests, generated files and manifests.
+    Unit,
+    /// Line coverage of the unit tests. Requires rustup, and micromamba or cargo-llvm-cov. The last line is JSON.
+    Coverage,
+    /// Tests on a cluster.
+    Cluster,
+    /// Waits that follow a write of the same run, with delayed watch events. The last line is JSON.
+    Consistency,
+    /// Argo Rollouts and the OpenTelemetry Collector, which take minutes to build. Without a group, only `--all` includes them.
+    Integrations,
+    /// Installation by the chart.
+    Chart,
+    /// Attacks by hostile tenants and servers. The last line is JSON.
+    Hostile,
+    /// The fault campaign. The last line is JSON.
+    Faults,
+}
+
+/// Options of `cargo xtask test`.
+#[derive(clap::Args)]
+pub struct Options {
+    /// Group to run. Defaults to all groups.
+    group: Option<Group>,
+    /// Run only tests whose name contains this string, such as `injections::`.
+    #[arg(requires = "group")]
+    filter: Option<String>,
+    /// Keep the clusters after the tests.
+    #[arg(long)]
+    keep_cluster: bool,
+    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the examples ci-soak, hub-switchover and web-service, and the fault campaign with 1,000 seeds. Takes hours.
+    #[arg(long, conflicts_with = "group")]
+    pub all: bool,
+}
+
+/// Runs the tests.
+///
+/// # Errors
+///
+/// Returns the error of the first group that fails. Clusters are removed in this case, too.
+pub fn run(options: &Options) -> Result<()> {
+    let filter = options.filter.as_deref();
+    match options.group {
+        None => all(options),
+        Some(Group::Lint) => lint(),
+        Some(Group::Audit) => audit::files().and_then(|()| audit::workflows_and_dependencies()),
+        Some(Group::Unit) => unit(filter).and_then(|()| manifests(filter)),
+        Some(Group::Coverage) => audit::coverage(),
+        Some(Group::Cluster) => with_cluster(CLUSTER, options, |cluster| {
+            run_tests("cluster", &filter.into_iter().collect::<Vec<_>>(), &environment(cluster)?)
+        }),
+        Some(Group::Consistency) => with_cluster(CLUSTER, options, |cluster| {
+            println!("{}", last_json("cluster", "consistency::", &environment(cluster)?)?);
+            Ok(())
+        }),
+        Some(Group::Integrations) => with_cluster(CLUSTER, options, |cluster| integrations(cluster, filter)),
+        Some(Group::Chart) => with_cluster(CLUSTER, options, |cluster| {
+            run_tests("install", &filter.into_iter().collect::<Vec<_>>(), &environment(cluster)?)
+        }),
+        Some(Group::Hostile) => with_cluster(CLUSTER, options, |cluster| hostile(filter, &environment(cluster)?)),
+        Some(Group::Faults) => campaign(options),
+    }
+}
+
+fn all(options: &Options) -> Result<()> {
+    // The Rust compiler often uses one core only, so the Go programs are built at the same time.
+    let programs = thread::spawn(|| {
+        tools::build(&[tools::CONTROL_PLANE, tools::NODE, &TOOLS].concat())?;
+        tools::prometheus()?;
+        tools::k6()?;
+        tools::debian("chromium")
+    });
+    lint()?;
+    unit(None)?;
+    part("Go programs", || programs.join().map_err(|_| anyhow!("the build panicked"))?)?;
+    part("secrets and scripts", audit::files)?;
+    if options.all {
+        part("workflows and dependencies", audit::workflows_and_dependencies)?;
+        part("coverage", audit::coverage)?;
+    }
+    manifests(None)?;
+    part("accuracy of loads", bench::check_load_accuracy)?;
+    with_cluster(CLUSTER, options, |cluster| {
+        let environment = environment(cluster)?;
+        part("tests on a cluster", || on_cluster(&environment))?;
+        part("attacks", || hostile(None, &environment))?;
+        if options.all {
+            part("integrations", || integrations(cluster, None))?;
+            part("CI soak", || ci_soak::run(cluster, None, None))?;
+        }
+        // The operator of the chart watches all namespaces, so no other test can run at the same time.
+        part("chart", || run_tests("install", &[], &environment))
+    })?;
+    if options.all {
+        let switchover = part("hub switchover", || {
+            let results = hub_switchover::run(&hub_switchover::Options { fast: true, cycles: 20, resume: false })?;
+            println!("{results}");
+            Ok(())
+        });
+        hub_switchover::HUBS.into_iter().try_for_each(|hub| remove(hub, options))?;
+        switchover?;
+        with_cluster(WEB_SERVICE_CLUSTER, options, |cluster| {
+            part("web service", || web_service::run(cluster, None, true))
+        })?;
+    }
+    campaign(options)
+}
+
+/// Runs each parser of untrusted input on changed copies of valid input, all at the same time.
+///
+/// # Errors
+///
+/// Returns an error if an input causes a panic or allocates too much memory.
+pub fn fuzz(seconds: u32) -> Result<()> {
+    let arguments = ["test", "--workspace", "--test", "hostile", "--", "fuzz::", "--show-output", "--test-threads=16"];
+    workspace::run("cargo", &arguments, &[("SOAK_TEST_FUZZ_SECONDS", &seconds.to_string())])
+}
+
+/// Attacks the operator for five minutes. Returns the ratio of the durations of another tenant's runs with and without the attack.
+///
+/// # Errors
+///
+/// Returns an error if a run of the other tenant fails.
+pub fn attack_neighbor(cluster: &Running) -> Result<f64> {
+    let mut environment = environment(cluster)?;
+    environment.push(("SOAK_TEST_ATTACK_SECONDS", "300".into()));
+    let results: Value = serde_json::from_str(&last_json("hostile", EXCLUSIVE_TESTS, &environment)?)?;
+    results["neighborSlowdown"].as_f64().context("the test printed no neighborSlowdown")
+}
+
+fn lint() -> Result<()> {
+    part("formatting", || workspace::run("cargo", &["fmt", "--all", "--check"], &[]))?;
+    part("text", text::lint)?;
+    part("Python and Go", linters::run)?;
+    part("lints", || {
+        workspace::run("cargo", &["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"], &[])
+    })
+}
+
+fn unit(filter: Option<&str>) -> Result<()> {
+    part("unit tests", || {
+        let arguments = ["test", "--workspace", "--lib", "--bins", "--"];
+        workspace::run("cargo", &arguments.into_iter().chain(filter).collect::<Vec<_>>(), &[])
+    })?;
+    part("generated files", || generate::generate(true))
+}
+
+fn manifests(filter: Option<&str>) -> Result<()> {
+    part("manifests", || {
+        tools::debian("lua5.1")?;
+        let environment = [
+            ("SOAK_TEST_HELM", text(&tools::path("helm")?)),
+            ("SOAK_TEST_KUBECTL", text(&tools::path("kubectl")?)),
+            ("SOAK_TEST_PROMTOOL", text(&tools::prometheus()?.with_file_name("promtool"))),
+        ];
+        run_tests("offline", &filter.into_iter().collect::<Vec<_>>(), &environment)
+    })
+}
+
+fn integrations(cluster: &Running, filter: Option<&str>) -> Result<()> {
+    let kubectl = ImageSpec::new("localhost/kubectl:1").file(&cluster.kubectl, "bin/kubectl", 0o755);
+    // The kubectl of conda-forge needs the loader of libraries, but `ldd` doesn't list it.
+    cluster.load_image(&image::build(&kubectl.libraries(Path::new("/bin/sh"))?)?)?;
+    let mut environment = environment(cluster)?;
+    environment.extend([
+        ("SOAK_TEST_ARGO_ROLLOUTS", text(&tools::path("rollouts-controller")?)),
+        ("SOAK_TEST_ARGO_ROLLOUTS_CRDS", text(&tools::argo_rollouts_crds()?)),
+        ("SOAK_TEST_OTELCOL", text(&tools::path("otelcol")?)),
+    ]);
+    run_tests("cluster", &["--ignored", &format!("integrations::{}", filter.unwrap_or_default())], &environment)
+}
+
+fn campaign(options: &Options) -> Result<()> {
+    let seeds = if options.all { faults::LONG } else { faults::SHORT };
+    let result = part("fault campaign", || faults::run(&faults::Options::campaign(seeds, CAMPAIGN_CLUSTER)));
+    remove(CAMPAIGN_CLUSTER, options)?;
+    result
+}
+
+/// Runs the long tests and all others at the same time.
+fn on_cluster(environment: &[(&str, String)]) -> Result<()> {
+    let long: Vec<&str> = LONG_TESTS.into_iter().chain([THREADS]).collect();
+    let others: Vec<&str> = LONG_TESTS.into_iter().flat_map(|name| ["--skip", name]).chain([THREADS]).collect();
+    thread::scope(|scope| {
+        let long = scope.spawn(|| run_tests("cluster", &long, environment));
+        let others = run_tests("cluster", &others, environment);
+        long.join().map_err(|_| anyhow!("the long tests panicked"))?.and(others)
+    })
+}
+
+/// Runs tests of a program below `tests/`.
+fn run_tests(program: &str, arguments: &[&str], environment: &[(&str, String)]) -> Result<()> {
+    let all = [&["test", "--workspace", "--test", program, "--"], arguments].concat();
+    workspace::run("cargo", &all, &borrowed(environment))
+}
+
+/// Runs tests, and returns the last line of JSON that they print.
+fn last_json(program: &str, filter: &str, environment: &[(&str, String)]) -> Result<String> {
+    let (succeeded, lines) = read_tests(program, &[filter, "--nocapture"], environment)?;
+    if !succeeded {
+        bail!("the tests failed");
+    }
+    lines.into_iter().rfind(|line| line.starts_with('{')).context("the tests printed no JSON")
+}
+
+/// Runs the attacks. Prints the number of attacks, the number of successful attacks, and the highest measurements.
+fn hostile(filter: Option<&str>, environment: &[(&str, String)]) -> Result<()> {
+    let parts = filter
+        .map_or_else(|| vec![vec!["--skip", EXCLUSIVE_TESTS], vec![EXCLUSIVE_TESTS]], |filter| vec![vec![filter]]);
+    let (mut succeeded, mut lines) = (true, Vec::new());
+    for part in parts {
+        let result = read_tests("hostile", &[&part[..], &["--show-output", THREADS]].concat(), environment)?;
+        succeeded &= result.0;
+        lines.extend(result.1);
+    }
+    let results =
+        |result: &str| lines.iter().filter(|line| line.starts_with("test ") && line.ends_with(result)).count();
+    let measurements: Vec<Value> = lines.iter().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    let largest = |name: &str| measurements.iter().filter_map(|it| it[name].as_f64()).max_by(f64::total_cmp);
+    let failed = results("... FAILED");
+    println!(
+        "{}",
+        json!({
+            "attacks": results("... ok") + failed,
+            "attacksSucceeded": failed,
+            "peakMegabytes": largest("peakBytes").map(|bytes| bytes / f64::from(1 << 20)),
+            "neighborSlowdown": largest("neighborSlowdown"),
+        })
+    );
+    if succeeded { Ok(()) } else { bail!("{failed} attacks succeeded") }
+}
+
+/// Runs tests and prints their output. Returns whether all tests succeeded, and the lines of the output.
+fn read_tests(program: &str, arguments: &[&str], environment: &[(&str, String)]) -> Result<(bool, Vec<String>)> {
+    let all = [&["test", "--workspace", "--test", program, "--"], arguments].concat();
+    let mut child = workspace::command("cargo", &all, &borrowed(environment)).stdout(Stdio::piped()).spawn()?;
+    let lines = BufReader::new(child.stdout.take().context("stdout is piped")?)
+        .lines()
+        .inspect(|line| eprintln!("{}", line.as_deref().unwrap_or_default()))
+        .collect::<Result<_, _>>()?;
+    Ok((child.wait()?.success(), lines))
+}
+
+/// Returns the variables that tests on a cluster read, and loads the images that they use.
+fn environment(cluster: &Running) -> Result<Vec<(&'static str, String)>> {
+    cluster.load_image(&toxiproxy::build()?)?;
+    cluster.load_image(&operator_image::for_tests()?)?;
+    load_images::load_all(cluster)?;
+    workspace::binary("kubectl-soak")?;
+    tools::debian("jq")?;
+    let faketime = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
+    tools::install(&[(&faketime, "libfaketime")])?;
+    Ok(vec![
+        ("SOAK_TEST_CHROMIUM", text(&tools::debian("chromium")?)),
+        ("SOAK_TEST_ETCD", text(&tools::path("etcd")?)),
+        ("SOAK_TEST_FAKETIME", faketime),
+        ("SOAK_TEST_HELM", text(&tools::path("helm")?)),
+        ("SOAK_TEST_IMAGE", operator_image::REFERENCE.into()),
+        ("SOAK_TEST_KUBE_APISERVER", text(&tools::path("kube-apiserver")?)),
+        ("SOAK_TEST_KUBECONFIG", text(&cluster.kubeconfig)),
+        ("SOAK_TEST_KUBECTL", text(&cluster.kubectl)),
+        ("SOAK_TEST_PROMETHEUS", text(&tools::prometheus()?)),
+        ("SOAK_TEST_VERSITYGW", text(&tools::path("versitygw")?)),
+    ])
+}
+
+fn text(path: &Path) -> String {
+    path.display().to_string()
+}
+
+fn borrowed<'a>(environment: &'a [(&'a str, String)]) -> Vec<(&'a str, &'a str)> {
+    environment.iter().map(|(name, value)| (*name, value.as_str())).collect()
+}
+
+/// Starts a cluster, and removes it after the work.
+fn with_cluster(name: &str, options: &Options, work: impl FnOnce(&Running) -> Result<()>) -> Result<()> {
+    let result = part("cluster", || cluster::up(&cluster::Options::named(name))).and_then(|cluster| work(&cluster));
+    remove(name, options)?;
+    result
+}
+
+fn remove(cluster: &str, options: &Options) -> Result<()> {
+    if options.keep_cluster { Ok(()) } else { part("cluster removal", || cluster::down(cluster)) }
+}
+
+fn part<T>(name: &str, work: impl FnOnce() -> Result<T>) -> Result<T> {
+    eprintln!("== {name}");
+    let started = Instant::now();
+    let result = work();
+    let outcome = if result.is_ok() { "done" } else { "FAILED" };
+    eprintln!("== {name}: {outcome} after {:.0} s", started.elapsed().as_secs_f64());
+    result
+}

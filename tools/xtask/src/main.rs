@@ -1,0 +1,239 @@
+//! `cargo xtask`: development tasks, such as local clusters, tests and generated files.
+
+mod bench;
+mod checks;
+mod cluster;
+mod demo;
+mod examples;
+mod existing_cluster;
+mod generate;
+mod images;
+mod kubectl;
+mod operator;
+mod reference;
+mod tools;
+mod workspace;
+
+use std::{path::PathBuf, process::ExitCode};
+
+use anyhow::Result;
+use clap::{Parser, Subcommand};
+
+/// Run development tasks: local clusters, demo, tests, benchmarks and generated files.
+#[derive(Parser)]
+#[command(name = "cargo xtask")]
+struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+    /// Version of Kubernetes from conda-forge, such as 1.34.3. Requires micromamba. Without micromamba, and for `test --all` and benchmarks, the default is to build Kubernetes from source.
+    #[arg(long, global = true, value_name = "VERSION")]
+    kubernetes: Option<String>,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Start a cluster and the operator, and execute an example run with live progress.
+    Demo(demo::Options),
+    /// Run all tests, or one group of them. Requires only Rust, Go and root.
+    Test(checks::suite::Options),
+    /// Execute an example.
+    Example {
+        /// Name of the example, which is a directory below examples/.
+        name: String,
+        /// Name of the cluster. The command starts the cluster if it does not run. hub-switchover uses two other clusters.
+        #[arg(long, default_value = "demo")]
+        cluster: String,
+        /// Scenario to run. Defaults to all scenarios.
+        #[arg(long)]
+        scenario: Option<String>,
+        /// Duration of the run in hours, instead of the few iterations of a scenario (only ci-soak).
+        #[arg(long, value_parser = examples::ci_soak::parse_hours)]
+        hours: Option<f64>,
+        /// Speed up the simulated hubs by a factor of 30 (hub-switchover), or scale rates, sizes and times to 2 cores (web-service).
+        #[arg(long)]
+        fast: bool,
+        /// Number of cycles (only hub-switchover).
+        #[arg(long, default_value_t = 20)]
+        cycles: u32,
+        /// Follow an existing run after this program or the operator was killed (only hub-switchover).
+        #[arg(long)]
+        resume: bool,
+    },
+    /// Test all parsers of untrusted input with modified copies of valid input.
+    Fuzz {
+        /// Time for each parser in seconds.
+        #[arg(long, default_value_t = 60)]
+        seconds: u32,
+    },
+    /// Run the fault campaign, which tests the operator behind a proxy that injects faults.
+    Faults(checks::faults::Options),
+    /// Measure the performance of a release build. The last line is JSON.
+    Bench(bench::Options),
+    /// Update all generated files.
+    Generate {
+        /// Report outdated files instead of updating them.
+        #[arg(long)]
+        check: bool,
+    },
+    /// Check all text against the language guide, and the links of the documentation. The last line is JSON.
+    LintText,
+    /// Build a Go program if it is missing or outdated. The last line is its path.
+    Tool {
+        /// Name of the program, such as versitygw.
+        name: String,
+    },
+    /// Build the operator image. The last line is the path of the OCI archive.
+    Image,
+    /// Manage Kubernetes clusters on this machine, which are built from source.
+    #[command(subcommand)]
+    Cluster(ClusterCommand),
+}
+
+#[derive(Subcommand)]
+enum ClusterCommand {
+    /// Start a cluster. The last line is the path of its kubeconfig.
+    Up {
+        /// Name of the cluster.
+        #[arg(long, default_value = "dev")]
+        name: String,
+        /// Simulate the node and its pods. This is the default without root.
+        #[arg(long)]
+        simulated: bool,
+        /// Start only the control plane, without a node.
+        #[arg(long, conflicts_with = "simulated")]
+        control_plane: bool,
+    },
+    /// Stop and delete a cluster.
+    Down {
+        /// Name of the cluster.
+        #[arg(long, default_value = "dev")]
+        name: String,
+        /// Delete all clusters.
+        #[arg(long)]
+        all: bool,
+    },
+    /// List all clusters and their processes.
+    Status,
+    /// Print the path of a cluster's kubeconfig.
+    Kubeconfig {
+        /// Name of the cluster.
+        #[arg(long, default_value = "dev")]
+        name: String,
+    },
+    /// Load an image from an OCI archive into a cluster.
+    LoadImage {
+        /// Path of the OCI archive.
+        tar: PathBuf,
+        /// Name of the cluster.
+        #[arg(long, default_value = "dev")]
+        name: String,
+    },
+    /// Build programs for clusters and tests without starting a cluster.
+    Build {
+        /// Names of the programs. Defaults to all programs.
+        names: Vec<String>,
+    },
+}
+
+fn main() -> ExitCode {
+    match run(Arguments::parse()) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("error: {error:#}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
+    if let Some(version) = kubernetes {
+        tools::select_kubernetes(&version);
+    } else if matches!(
+        command,
+        Command::Demo(_)
+            | Command::Example { .. }
+            | Command::Tool { .. }
+            | Command::Test(checks::suite::Options { all: false, .. })
+    ) {
+        tools::prefer_prebuilt_kubernetes();
+    }
+    match command {
+        Command::Demo(options) => demo::run(options),
+        Command::Fuzz { seconds } => checks::suite::fuzz(seconds),
+        Command::Test(options) => checks::suite::run(&options),
+        Command::Example { name, fast, cycles, resume, .. } if name == examples::hub_switchover::NAME => {
+            println!("{}", examples::hub_switchover::run(&examples::hub_switchover::Options { fast, cycles, resume })?);
+            Ok(())
+        }
+        Command::Example { name, cluster, scenario, hours, .. } if name == examples::ci_soak::NAME => {
+            examples::ci_soak::run(&cluster::up(&cluster::Options::named(&cluster))?, scenario.as_deref(), hours)
+        }
+        Command::Example { name, cluster, scenario, fast, .. } if name == examples::web_service::NAME => {
+            examples::web_service::run(&cluster::up(&cluster::Options::named(&cluster))?, scenario.as_deref(), fast)
+        }
+        Command::Example { name, cluster, scenario, .. } => {
+            let example = examples::example::find(&name)?;
+            let cluster = cluster::up(&cluster::Options::named(&cluster))?;
+            let log = workspace::target().join("examples").join(format!("{name}.log"));
+            let figures = examples::example::run(example, &cluster, &log, scenario.as_deref())?;
+            println!("{figures}");
+            Ok(())
+        }
+        Command::Faults(options) => checks::faults::run(&options),
+        Command::Bench(options) => bench::run(&options),
+        Command::Generate { check } => generate::generate(check),
+        Command::LintText => checks::text::lint(),
+        Command::Tool { name } => {
+            println!("{}", tools::path(&name)?.display());
+            Ok(())
+        }
+        Command::Image => {
+            println!("{}", images::operator_image::released()?.display());
+            Ok(())
+        }
+        Command::Cluster(command) => run_cluster(command),
+    }
+}
+
+fn run_cluster(command: ClusterCommand) -> Result<()> {
+    match command {
+        ClusterCommand::Up { name, simulated, control_plane } => {
+            let mode = match (simulated, control_plane) {
+                (true, _) => Some(cluster::Mode::Simulated),
+                (_, true) => Some(cluster::Mode::ControlPlane),
+                _ => None,
+            };
+            println!("{}", cluster::up(&cluster::Options { name, mode })?.kubeconfig.display());
+        }
+        ClusterCommand::Down { all: true, .. } => cluster::down_all()?,
+        ClusterCommand::Down { name, .. } => cluster::down(&name)?,
+        ClusterCommand::Status => cluster::status()?.iter().for_each(|line| println!("{line}")),
+        ClusterCommand::Kubeconfig { name } => println!("{}", cluster::running(&name)?.kubeconfig.display()),
+        ClusterCommand::LoadImage { tar, name } => cluster::running(&name)?.load_image(&tar)?,
+        ClusterCommand::Build { names } => {
+            let names: Vec<&str> =
+                if names.is_empty() { tools::names() } else { names.iter().map(String::as_str).collect() };
+            println!("{}", tools::build(&names)?.display());
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+#[path = "../../../tests/support/command_names.rs"]
+mod command_names;
+#[cfg(test)]
+#[path = "../../../tests/support/release.rs"]
+mod release;
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn released_commands_exist() {
+        release::check_names("xtask", &command_names::collect("cargo xtask", Arguments::command()));
+    }
+}
