@@ -10,11 +10,9 @@ use std::{
     collections::BTreeSet,
     hash::{BuildHasher, RandomState},
     net::SocketAddr,
-    num::NonZero,
     panic::resume_unwind,
     path::PathBuf,
     process::ExitCode,
-    sync::LazyLock,
     thread,
     time::Duration,
 };
@@ -39,7 +37,10 @@ use crate::{
 use soak_actions::faults::{HelperSettings, InjectionLimits};
 use soak_api;
 use soak_expr::blocking;
-use soak_limits::fair::{self, FairSemaphore, NAMESPACE};
+use soak_limits::{
+    LIMITS,
+    fair::{self, NAMESPACE},
+};
 use soak_net::{
     cluster::client,
     request::{self, Networks},
@@ -356,22 +357,8 @@ fn abort(namespace: Option<&str>, timeout: soak_api::Duration) -> ExitCode {
     }
 }
 
-/// Maximum number of threads for long operations. Each can need 16 MiB of memory.
-const MAX_LOW_PRIORITY_THREADS: usize = 8;
 /// Increment of the nice value of these threads. Compared with other threads, they get a tenth of the processor time.
 const LOW_PRIORITY: i32 = 10;
-
-/// Minimum number of these threads. With fewer, the long operations of two namespaces would delay all others.
-const MIN_LOW_PRIORITY_THREADS: usize = 4;
-
-/// Permits for these threads, one for each processor. One namespace gets at most half of them.
-static LOW_PRIORITY_PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| {
-    FairSemaphore::new(
-        thread::available_parallelism()
-            .map_or(1, NonZero::get)
-            .clamp(MIN_LOW_PRIORITY_THREADS, MAX_LOW_PRIORITY_THREADS),
-    )
-});
 
 /// Runs a long operation on a thread with a low priority, so that reconciles don't wait for a processor. Another
 /// thread executes the other tasks of the current thread in this time.
@@ -383,7 +370,7 @@ fn run_with_low_priority(work: &mut (dyn FnMut() + Send)) {
     tokio::task::block_in_place(|| {
         let namespace = NAMESPACE.try_with(Clone::clone).unwrap_or_default();
         fair::release_thread();
-        let _processor = runtime.block_on(LOW_PRIORITY_PERMITS.acquire(&namespace));
+        let _processor = runtime.block_on(LIMITS.long_operations.acquire(&namespace));
         let work = || {
             // If the priority can't be lowered, the operation runs with the normal priority.
             let _ = nice(LOW_PRIORITY);

@@ -58,7 +58,8 @@ impl Default for Limits {
 }
 
 /// Class of a reconcile error. Value of the label `class`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum ErrorClass {
     /// The operator retries with a growing delay.
     Transient,
@@ -71,7 +72,8 @@ pub enum ErrorClass {
 }
 
 /// Result of a status write. Value of the label `result`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum StatusWrite {
     Ok,
     /// Another client has changed the object.
@@ -83,13 +85,8 @@ impl ErrorClass {
     pub const ALL: [Self; 4] = [Self::Transient, Self::Conflict, Self::Terminal, Self::Panic];
 
     /// Returns the value of the label.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Transient => "transient",
-            Self::Conflict => "conflict",
-            Self::Terminal => "terminal",
-            Self::Panic => "panic",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 
@@ -97,12 +94,8 @@ impl StatusWrite {
     pub const ALL: [Self; 3] = [Self::Ok, Self::Conflict, Self::Error];
 
     /// Returns the value of the label.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Ok => "ok",
-            Self::Conflict => "conflict",
-            Self::Error => "error",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 

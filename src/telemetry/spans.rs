@@ -117,11 +117,13 @@ impl Builder<'_> {
             );
         }
         if let (Some("inject"), Some(OutputValue::Text(fault))) = (kind, step.outputs.get("fault")) {
-            let time = |name| step.outputs.get(name).and_then(OutputValue::as_time);
             let recovery = step.outputs.get(InjectStep::TIME_TO_RECOVER).and_then(OutputValue::as_number);
             let attributes = recovery.map(|seconds| KeyValue::new("soak.time_to_recover_seconds", seconds));
             // A fault without a revert, such as a killed pod, lasts until the system has recovered.
-            let times = (time("injectedAt"), time("revertedAt").or(step.finished_at));
+            let times = (
+                step.fault().map(|it| it.injected_at),
+                step.fault().and_then(|it| it.reverted_at).or(step.finished_at),
+            );
             self.add(
                 format!("fault {fault}"),
                 (trace.fault(&key(step.attempt)), trace.step(&key(step.attempt))),

@@ -13,7 +13,7 @@ use serde_json::json;
 use crate::support::{Namespace, wait_for};
 use soak_api::{
     checkpoint::{Outcome, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
-    records::{CycleRecord, Environment, LogTail, MAX_RECORD_BYTES, RunRef, SummaryRecord},
+    records::{CycleRecord, Environment, LogRecord, MAX_RECORD_BYTES, RunRef, SummaryRecord},
 };
 use soak_store::{ConfigMapRecord, RecordPart, record_name};
 
@@ -60,7 +60,7 @@ fn record(run: &RunRef, cycle: u32, log: &str) -> CycleRecord {
     };
     let logs = BTreeMap::from([(
         "pod".to_owned(),
-        LogTail { text: log.into(), truncated: false, bytes: log.len() as u64, file: None },
+        LogRecord { text: log.into(), truncated: false, bytes: log.len() as u64, file: None },
     )]);
     CycleRecord::from_status(run, &section, &logs, &Environment::default())
 }

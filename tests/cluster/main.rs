@@ -28,8 +28,6 @@ mod permissions;
 mod pipelines;
 mod pods;
 mod provenance;
-#[path = "../support/release.rs"]
-mod release;
 mod releases;
 mod replicas;
 mod schedules;

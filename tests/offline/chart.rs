@@ -8,7 +8,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::pod_security::violations;
+use soak_fixtures::pod_security::violations;
 
 /// Returns a path in the checkout.
 fn checkout(path: &str) -> PathBuf {

@@ -6,11 +6,11 @@ use clap::CommandFactory;
 use regex::Regex;
 use serde_json::Value;
 
-use crate::{
+use soak_api::names::{condition_type, event, label, reason};
+use soak_fixtures::{
     command_names,
     release::{Names, Release, check_names},
 };
-use soak_api::names::{condition_type, event, label, reason};
 use soak_operator::telemetry::Metrics;
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use crate::release::Release;
 use soak_api::{SoakRun, checkpoint::RunPhase};
+use soak_fixtures::release::Release;
 use soak_plan::{Observations, Plan};
 
 #[test]

@@ -6,7 +6,3 @@ mod declared_containers;
 pub mod faults;
 pub mod monitors;
 pub mod steps;
-
-#[cfg(test)]
-#[path = "../../../tests/offline/pod_security.rs"]
-mod pod_security;

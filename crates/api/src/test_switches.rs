@@ -1,10 +1,16 @@
-//! Guards that a test can disable to prove that the fault campaign detects their absence. Release builds ignore the variable.
+//! Guards that a test can disable to prove that the fault campaign detects their absence. Only builds with the feature `test-switches`,
+//! which the operator's tests enable, contain the switches and the wrong code behind them.
 
-use std::sync::LazyLock;
-
-static DISABLED: LazyLock<String> = LazyLock::new(|| std::env::var("SOAK_TEST_DISABLED_GUARDS").unwrap_or_default());
-
-/// Returns whether `SOAK_TEST_DISABLED_GUARDS` names this guard. Always `false` in a release build.
+/// Returns whether `SOAK_TEST_DISABLED_GUARDS` names this guard.
+#[cfg(feature = "test-switches")]
 pub fn is_disabled(guard: &str) -> bool {
-    cfg!(debug_assertions) && DISABLED.split(',').any(|it| it == guard)
+    static DISABLED: std::sync::LazyLock<String> =
+        std::sync::LazyLock::new(|| std::env::var("SOAK_TEST_DISABLED_GUARDS").unwrap_or_default());
+    DISABLED.split(',').any(|it| it == guard)
+}
+
+/// Returns `false`, because no guard of the product can be disabled.
+#[cfg(not(feature = "test-switches"))]
+pub const fn is_disabled(_guard: &str) -> bool {
+    false
 }

@@ -128,6 +128,11 @@ impl Condition {
         self.0.references.iter().map(variables::OwnedReference::borrow)
     }
 
+    /// Returns whether the condition calls the function `ready`.
+    pub fn checks_readiness(&self) -> bool {
+        self.0.checks_readiness
+    }
+
     /// Returns whether the condition is true.
     ///
     /// # Errors

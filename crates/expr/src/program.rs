@@ -23,6 +23,7 @@ pub(super) struct Program {
     expr: IdedExpr,
     pub(super) references: Vec<OwnedReference>,
     pub(super) result_type: Type,
+    pub(super) checks_readiness: bool,
     may_take_long: bool,
 }
 
@@ -34,9 +35,10 @@ impl Program {
         let (mut expr, info) = syntax::parse(source)?;
         let check_result =
             catch_unwind(AssertUnwindSafe(|| check(&expr, &info, variables))).map_err(|_| internal_error(source))??;
+        let checks_readiness = expr.references().has_function("ready");
         meter::instrument(&mut expr, source);
         let CheckResult { references, result_type, may_take_long } = check_result;
-        Ok(Self { source: source.to_owned(), expr, references, result_type, may_take_long })
+        Ok(Self { source: source.to_owned(), expr, references, result_type, checks_readiness, may_take_long })
     }
 
     /// Evaluates the expression and passes the value to `take`, because the value can borrow from the scope.

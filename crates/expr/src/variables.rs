@@ -77,32 +77,14 @@ pub(super) fn join_names<'a>(names: impl Iterator<Item = &'a str>) -> String {
 
 /// Returns the known name that is closest to the written one, if it is close enough for a typo.
 pub(super) fn closest_match<'a>(written: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    // The time of a comparison is the product of both lengths.
+    let comparable = |name: &str| name.to_lowercase().chars().take(64).collect::<String>();
     let allowed = (written.chars().count() / 3).clamp(1, 3);
     known
-        .map(|name| (edit_distance(&written.to_lowercase(), &name.to_lowercase()), name))
+        .map(|name| (strsim::osa_distance(&comparable(written), &comparable(name)), name))
         .filter(|(distance, _)| *distance <= allowed)
         .min()
         .map(|(_, name)| name)
-}
-
-/// Returns the number of edits (insertions, deletions, replacements and swaps of neighbors) between two strings: their optimal string
-/// alignment distance.
-fn edit_distance(a: &str, b: &str) -> usize {
-    let (a, b): (Vec<char>, Vec<char>) = (a.chars().take(64).collect(), b.chars().take(64).collect());
-    let mut rows = vec![(0..=b.len()).collect::<Vec<usize>>()];
-    for i in 1..=a.len() {
-        let mut row = vec![i];
-        for j in 1..=b.len() {
-            let replaced = rows[i - 1][j - 1] + usize::from(a[i - 1] != b[j - 1]);
-            let mut best = replaced.min(rows[i - 1][j] + 1).min(row[j - 1] + 1);
-            if i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] {
-                best = best.min(rows[i - 2][j - 2] + 1);
-            }
-            row.push(best);
-        }
-        rows.push(row);
-    }
-    rows[a.len()][b.len()]
 }
 
 #[cfg(test)]
@@ -124,21 +106,6 @@ mod tests {
             ("object", None, "no similar name"),
         ] {
             assert_eq!(closest_match(written, known.into_iter()), meant, "{written}: {why}");
-        }
-    }
-
-    #[test]
-    fn edit_distance_counts_changes() {
-        for (a, b, expected, why) in [
-            ("steps", "steps", 0, "equal strings"),
-            ("", "run", 3, "added letters"),
-            ("abcd", "bacd", 1, "swapped letters at the start"),
-            ("abcdef", "abcdfe", 1, "swapped letters at the end"),
-            ("abcdefgh", "badcfehg", 4, "several swapped pairs"),
-            ("ca", "abc", 3, "a swapped pair can't be edited again"),
-            ("kitten", "sitting", 3, "replaced and added letters"),
-        ] {
-            assert_eq!((edit_distance(a, b), edit_distance(b, a)), (expected, expected), "{a} {b}: {why}");
         }
     }
 }

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeSet, fmt, net::IpAddr, str::FromStr};
 
+use ipnet::IpNet;
+
 /// An address range in CIDR notation. A single address has the full prefix length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Prefix {
@@ -24,27 +26,10 @@ impl FromStr for Prefix {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (address, length) = match text.split_once('/') {
-            Some((address, length)) => (address, Some(length)),
-            None => (text, None),
-        };
-        let invalid = || format!("`{text}` is not an IP address or a CIDR range such as 10.1.0.0/16");
-        let address: IpAddr = address.parse().map_err(|_| invalid())?;
-        let max_length = if address.is_ipv4() { 32 } else { 128 };
-        let length = length.map_or(Ok(max_length), |length| length.parse().map_err(|_| invalid()))?;
-        if length > max_length {
-            return Err(format!("`{text}`: the prefix length must be at most {max_length}"));
-        }
+        let range = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
+        let range = range.map_err(|_| format!("`{text}` is not an IP address or a CIDR range such as 10.1.0.0/16"))?;
         // The kernel rejects ranges whose first address has bits set after the prefix.
-        let address = match address {
-            IpAddr::V4(v4) => {
-                IpAddr::from((u32::from(v4) & u32::MAX.checked_shl(32 - u32::from(length)).unwrap_or(0)).to_be_bytes())
-            }
-            IpAddr::V6(v6) => IpAddr::from(
-                (u128::from(v6) & u128::MAX.checked_shl(128 - u32::from(length)).unwrap_or(0)).to_be_bytes(),
-            ),
-        };
-        Ok(Self { address, length })
+        Ok(Self { address: range.network(), length: range.prefix_len() })
     }
 }
 

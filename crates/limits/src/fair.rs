@@ -7,7 +7,7 @@ use std::{
     num::NonZero,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     pin::pin,
-    sync::{Arc, LazyLock, Weak},
+    sync::{Arc, Weak},
     task::ready,
     thread::available_parallelism,
     time::Duration,
@@ -16,19 +16,11 @@ use std::{
 use parking_lot::Mutex;
 use tokio::{sync::Notify, task::JoinHandle, time::timeout};
 
-use crate::memory;
-
-/// Maximum number of threads that tasks of tenants block at the same time. The runtime has 512 threads for this purpose, and stops if none
-/// is free.
-const MAX_BLOCKED_THREADS: usize = 256;
+use crate::{LIMITS, memory};
+use soak_api::test_switches;
 
 /// Maximum time that a task waits for a thread of its namespace after a long operation.
 const RECLAIM_TIMEOUT: Duration = Duration::from_secs(1);
-
-static BLOCKED_THREADS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_BLOCKED_THREADS));
-
-/// Threads that execute tasks of tenants, see [`thread_count`].
-static TASK_THREADS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(thread_count()));
 
 thread_local! {
     /// Permit of the task that this thread executes.
@@ -90,11 +82,14 @@ pub fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) 
 /// Polls a future only while its namespace holds a permit for a thread. Otherwise, a task would have to wait for all tasks of a busy
 /// namespace, because the runtime polls tasks in order.
 pub async fn poll_on_own_threads<T>(namespace: String, work: impl Future<Output = T>) -> T {
+    if test_switches::is_disabled("thread-shares") {
+        return work.await;
+    }
     let mut work = pin!(work);
-    let mut next = Box::pin(TASK_THREADS.acquire(&namespace));
+    let mut next = Box::pin(LIMITS.task_threads.acquire(&namespace));
     poll_fn(|context| {
         TURN.set(Some(ready!(next.as_mut().poll(context))));
-        next.set(TASK_THREADS.acquire(&namespace));
+        next.set(LIMITS.task_threads.acquire(&namespace));
         let polled = catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(context)));
         TURN.take();
         polled.unwrap_or_else(|panic| resume_unwind(panic))
@@ -113,7 +108,7 @@ pub fn is_on_own_thread() -> bool {
 /// Counts the thread of the current task as blocked until [`reclaim_thread`], so that other tasks of the namespace can run. If the namespace
 /// blocks too many threads, nothing changes, and its other tasks have to wait.
 pub fn release_thread() {
-    TURN.set(TURN.take().map(|turn| BLOCKED_THREADS.try_acquire(turn.namespace()).unwrap_or(turn)));
+    TURN.set(TURN.take().map(|turn| LIMITS.blocked_threads.try_acquire(turn.namespace()).unwrap_or(turn)));
 }
 
 /// Waits until the task has one of the threads of its namespace again after [`release_thread`]. The caller must block its thread on this
@@ -121,9 +116,11 @@ pub fn release_thread() {
 pub async fn reclaim_thread() {
     let Some(mut turn) = TURN.take() else { return };
     // If the namespace can block no more threads, the tasks on its own threads are waiting for this task.
-    if Arc::ptr_eq(&turn.semaphore.0, &BLOCKED_THREADS.0) && BLOCKED_THREADS.try_acquire(turn.namespace()).is_some() {
+    if Arc::ptr_eq(&turn.semaphore.0, &LIMITS.blocked_threads.0)
+        && LIMITS.blocked_threads.try_acquire(turn.namespace()).is_some()
+    {
         // The tasks on these threads can be waiting for a lock that this task holds.
-        let own = timeout(RECLAIM_TIMEOUT, TASK_THREADS.acquire(turn.namespace())).await;
+        let own = timeout(RECLAIM_TIMEOUT, LIMITS.task_threads.acquire(turn.namespace())).await;
         turn = own.unwrap_or(turn);
     }
     TURN.set(Some(turn));
@@ -134,6 +131,7 @@ pub async fn reclaim_thread() {
 pub struct FairSemaphore(Arc<Inner>);
 
 struct Inner {
+    capacity: usize,
     state: Mutex<State>,
     released: Notify,
 }
@@ -157,7 +155,12 @@ impl FairSemaphore {
     /// Creates a semaphore with this number of permits for all namespaces together.
     pub fn new(permits: usize) -> Self {
         let state = State { free: permits, held: HashMap::new(), queues: HashMap::new() };
-        Self(Arc::new(Inner { state: Mutex::new(state), released: Notify::new() }))
+        Self(Arc::new(Inner { capacity: permits, state: Mutex::new(state), released: Notify::new() }))
+    }
+
+    /// Returns the number of permits for all namespaces together.
+    pub fn capacity(&self) -> usize {
+        self.0.capacity
     }
 
     /// Returns a permit, or `None` if the namespace has used up its share.
@@ -220,7 +223,7 @@ impl FairPermit {
 
     /// Changes the number of permits. Returns false and changes nothing if more permits exceed the share of the namespace.
     pub fn resize(&mut self, count: usize) -> bool {
-        let Inner { state, released } = &*self.semaphore.0;
+        let Inner { state, released, .. } = &*self.semaphore.0;
         let mut state = state.lock();
         let held = state.held.get(&self.namespace).copied().unwrap_or_default();
         let fewer = count <= self.count;
@@ -267,13 +270,17 @@ mod tests {
     #[test]
     fn tasks_of_one_tenant_do_not_block_all_threads() {
         let mut runtime = Builder::new_multi_thread();
-        let runtime =
-            runtime.enable_time().worker_threads(1).max_blocking_threads(MAX_BLOCKED_THREADS).build().unwrap();
+        let runtime = runtime
+            .enable_time()
+            .worker_threads(1)
+            .max_blocking_threads(LIMITS.blocked_threads.capacity())
+            .build()
+            .unwrap();
         let (respond, response) = mpsc::channel::<()>();
         let response = Arc::new(Mutex::new(response));
         runtime.block_on(async {
             let (started, mut blocked) = tokio::sync::mpsc::unbounded_channel();
-            for _ in 0..2 * MAX_BLOCKED_THREADS {
+            for _ in 0..2 * LIMITS.blocked_threads.capacity() {
                 let (response, started) = (response.clone(), started.clone());
                 tokio::spawn(run_for_namespace("blocking".into(), async move {
                     block_in_place(|| {
@@ -284,7 +291,7 @@ mod tests {
                     })
                 }));
             }
-            for _ in 0..MAX_BLOCKED_THREADS / 2 {
+            for _ in 0..LIMITS.blocked_threads.capacity() / 2 {
                 blocked.recv().await;
             }
             let victim = tokio::spawn(run_for_namespace("victim".into(), yield_now()));
@@ -296,7 +303,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn task_counts_towards_its_namespace_after_long_operation() {
-        let held = || TASK_THREADS.0.state.lock().held.get("returning").copied();
+        let held = || LIMITS.task_threads.0.state.lock().held.get("returning").copied();
         let work = run_for_namespace("returning".into(), async move {
             block_in_place(|| {
                 release_thread();

@@ -14,14 +14,17 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::{sync::OnceCell, time::timeout};
 
-use crate::fair::{self, FairPermit, FairSemaphore, NAMESPACE};
+use crate::{
+    LIMITS,
+    fair::{self, FairPermit, NAMESPACE},
+};
 use soak_api::{
     limits::{MAX_TREE, tree_bytes},
     test_switches,
 };
 
 /// Memory of a permit, in bytes.
-const BYTES_PER_PERMIT: usize = 4 << 10;
+pub(crate) const BYTES_PER_PERMIT: usize = 4 << 10;
 /// Maximum length of an input that needs no permit, in bytes.
 const MAX_SMALL_INPUT: usize = 64 << 10;
 /// Budget of an operator without a memory limit, in bytes.
@@ -36,19 +39,7 @@ const MAX_WAIT: Duration = Duration::from_secs(20);
 /// Maximum memory of a target that needs no permit, in bytes. Most objects take less, so their reverts never wait.
 const MAX_SMALL_TARGET: usize = 256 << 10;
 /// Maximum memory of a target, in bytes: a response of an API server and the parsed object.
-const MAX_TARGET_BYTES: usize = (4 << 20) + MAX_TREE;
-
-/// Permits for the inputs of tasks.
-static PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(*BUDGET / BYTES_PER_PERMIT));
-
-/// Permits for caches without which a step or monitor fails.
-static CACHE_PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(*BUDGET / 2 / BYTES_PER_PERMIT));
-
-/// Permits for caches that only save time.
-static OPTIONAL_PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(*BUDGET / 2 / BYTES_PER_PERMIT));
-
-/// Permits for targets of active injections with large objects. They are separate, so that reverts don't wait for other work.
-static TARGET_PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(*BUDGET / 2 / MAX_TARGET_BYTES));
+pub(crate) const MAX_TARGET_BYTES: usize = (4 << 20) + MAX_TREE;
 
 /// Memory for the inputs of all tasks, in bytes: a quarter of the memory limit of the operator's container.
 pub static BUDGET: LazyLock<usize> = LazyLock::new(|| {
@@ -89,8 +80,8 @@ pub async fn with_target_memory<T>(work: impl Future<Output = T>) -> T {
 pub async fn acquire(namespace: &str, bytes: usize) -> FairPermit {
     match bytes / BYTES_PER_PERMIT {
         // Small inputs must not wait until larger ones of the same namespace have their memory.
-        0 => PERMITS.empty_permit(namespace),
-        permits => PERMITS.acquire_many(namespace, permits).await,
+        0 => LIMITS.input_memory.empty_permit(namespace),
+        permits => LIMITS.input_memory.acquire_many(namespace, permits).await,
     }
 }
 
@@ -128,7 +119,7 @@ pub fn reserve_for_request(document: &Value) -> Result<(), OutOfMemory> {
     let bytes = tree_bytes(text.as_bytes()) + 2 * text.len();
     let missing = (bytes / BYTES_PER_PERMIT).saturating_sub(kept_permits());
     if bytes > MAX_SMALL_INPUT && missing > 0 {
-        keep_permit(PERMITS.try_acquire_many(&namespace, missing).ok_or(OutOfMemory(namespace))?, bytes);
+        keep_permit(LIMITS.input_memory.try_acquire_many(&namespace, missing).ok_or(OutOfMemory(namespace))?, bytes);
     }
     Ok(())
 }
@@ -147,7 +138,7 @@ fn kept_permits() -> usize {
 async fn acquire_missing(bytes: usize) -> Result<Option<FairPermit>, OutOfMemory> {
     let Ok(namespace) = NAMESPACE.try_with(Clone::clone) else { return Ok(None) };
     if let Ok(permit) = TARGET_PERMIT.try_with(Clone::clone) {
-        let acquire = permit.get_or_init(|| TARGET_PERMITS.acquire(&namespace));
+        let acquire = permit.get_or_init(|| LIMITS.large_targets.acquire(&namespace));
         if bytes > MAX_SMALL_TARGET && timeout(MAX_WAIT, acquire).await.is_err() {
             return Err(OutOfMemory(namespace));
         }
@@ -157,7 +148,7 @@ async fn acquire_missing(bytes: usize) -> Result<Option<FairPermit>, OutOfMemory
     if bytes <= MAX_SMALL_INPUT || missing == 0 || fair::is_reverting() {
         return Ok(None);
     }
-    let permit = timeout(MAX_WAIT, PERMITS.acquire_many(&namespace, missing)).await;
+    let permit = timeout(MAX_WAIT, LIMITS.input_memory.acquire_many(&namespace, missing)).await;
     permit.map(Some).map_err(|_| OutOfMemory(namespace))
 }
 
@@ -243,12 +234,12 @@ pub struct CacheMemory(Option<FairPermit>);
 impl CacheMemory {
     /// Creates a [`CacheMemory`] that counts towards the share of a namespace.
     pub fn for_namespace(namespace: &str) -> Self {
-        Self(Some(CACHE_PERMITS.empty_permit(namespace)))
+        Self(Some(LIMITS.cache_memory.empty_permit(namespace)))
     }
 
     /// Creates a [`CacheMemory`] for content that the operator can also read or compute again whenever it needs it.
     pub fn optional(namespace: &str) -> Self {
-        Self(Some(OPTIONAL_PERMITS.empty_permit(namespace)))
+        Self(Some(LIMITS.optional_memory.empty_permit(namespace)))
     }
 
     /// Creates a [`CacheMemory`] for the namespace of the current task.
@@ -290,7 +281,7 @@ mod tests {
         fair::run_for_namespace(namespace(), async {
             assert!(reserve(all).await.unwrap().is_none());
             assert!(reserve(all).await.unwrap().is_none(), "the next input uses the same memory");
-            assert!(PERMITS.try_acquire("kept").is_none());
+            assert!(LIMITS.input_memory.try_acquire("kept").is_none());
             let mut plans = CacheMemory::optional("kept");
             plans.resize(*BUDGET / 4).unwrap();
             assert!(CacheMemory::for_namespace("kept").resize(1 << 20).is_ok(), "watches of a busy namespace fail");

@@ -1,12 +1,6 @@
 //! Connects to object stores, and checks which stores and credentials a spec can use.
 
-use std::{
-    collections::BTreeMap,
-    fs, io,
-    path::PathBuf,
-    sync::{Arc, LazyLock},
-    time::Duration,
-};
+use std::{collections::BTreeMap, fs, io, path::PathBuf, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures::TryStreamExt;
@@ -27,7 +21,8 @@ use soak_api::{
     limits::{TooLarge, enforced},
 };
 use soak_limits::{
-    fair::{FairSemaphore, NAMESPACE},
+    LIMITS,
+    fair::NAMESPACE,
     memory::{Input, OutOfMemory},
 };
 use soak_net::request::Networks;
@@ -49,10 +44,6 @@ const MAX_ETAG: usize = 256;
 const MAX_CREDENTIAL: usize = 16 << 10;
 /// Maximum length of a SAS token in bytes. A parsed token can take 30 times as much.
 const MAX_SAS_TOKEN: usize = 2 << 10;
-/// Maximum number of concurrent requests to the object stores of tenants. Each can have 400 KiB of headers.
-const MAX_REQUESTS: usize = 128;
-
-static REQUESTS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_REQUESTS));
 
 /// Object stores that a spec can use.
 #[derive(Clone, Debug, Default)]
@@ -345,7 +336,7 @@ impl HttpService for TenantConnector {
         if let Err(refused) = self.0.networks.check_host(request.uri().host().unwrap_or_default()) {
             return Err(HttpError::new(HttpErrorKind::Request, refused));
         }
-        let _permit = REQUESTS.acquire(&NAMESPACE.try_with(Clone::clone).unwrap_or_default()).await;
+        let _permit = LIMITS.store_requests.acquire(&NAMESPACE.try_with(Clone::clone).unwrap_or_default()).await;
         let limit = if request.method() == Method::GET { MAX_RESPONSE } else { MAX_WRITE_RESPONSE };
         let is_list = request.uri().query().is_some_and(|query| query.contains("prefix="));
         let (parts, body) = HttpService::call(&self.0.client, request).await?.into_parts();

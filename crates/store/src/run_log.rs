@@ -12,7 +12,7 @@ use super::{
     objects::{ObjectStoreClient, read_each, record_file_name},
 };
 use soak_api::{
-    checkpoint::{Failure, Outcome, OutputValue, RunPhase, SectionKind, StepState},
+    checkpoint::{Failure, Outcome, OutputValue, RunPhase, SectionKind, StepFault, StepState},
     limits,
     records::{AlertRecord, BucketRecord, CycleRecord, MonitorRecord, PhaseRecord, RunRef, StepRecord, SummaryRecord},
     spec::monitor::Severity,
@@ -96,12 +96,11 @@ struct Sample<'a> {
     max: f32,
 }
 
+#[serde_with::skip_serializing_none]
 #[derive(Serialize)]
 struct Line<'a> {
     time: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
     section: Option<SectionKind>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     cycle: Option<u32>,
     #[serde(flatten)]
     event: Event<'a>,
@@ -200,7 +199,7 @@ fn fault_entries<'a>(attempt: Attempt<'a>, outputs: &'a BTreeMap<String, OutputV
         Some(OutputValue::Text(text)) => text.as_str(),
         _ => "",
     };
-    let injected_at: Option<DateTime<Utc>> = text("injectedAt").parse().ok();
+    let injected_at = StepFault::from_outputs(outputs).map(|fault| fault.injected_at);
     let reverted_at = injected_at.and_then(|at| {
         let active = std::time::Duration::try_from_secs_f64(outputs.get("activeSeconds")?.as_number()?).ok()?;
         at.checked_add_signed(TimeDelta::from_std(active).ok()?)

@@ -12,7 +12,6 @@ use kube::{
 use super::InjectionReconciler;
 use crate::controller::{
     driver::{ReconcileError, api_error},
-    run::observe::live_steps,
     watched::cached_object::Cached,
 };
 use soak_api::{
@@ -129,7 +128,7 @@ fn find_step_state(status: &RunState, run: &ObjectMeta, injection: &str) -> Opti
         return Some(StepState::Stopping);
     }
     let (name, uid) = (run.name.as_ref()?, run.uid.as_ref()?);
-    let key = live_steps(status).into_iter().find(|step| attempt_name(name, uid, step) == injection)?;
+    let key = status.live_steps().into_iter().find(|step| attempt_name(name, uid, step) == injection)?;
     let phase = status.current_section.as_ref()?.phases.iter().find(|phase| phase.name == key.phase)?;
     let step = phase.steps.iter().find(|step| step.name == key.step)?;
     (Some(status.observed_generation) == run.generation && !phase.must_stop).then_some(step.state)

@@ -12,10 +12,7 @@ use soak_api::{
     SoakRun,
     checkpoint::{Outcome, OutputValue, RunState, SectionKind, SectionStatus, StepState},
     names::reason,
-    spec::{
-        monitor::Severity,
-        step::{Action, InjectStep},
-    },
+    spec::{monitor::Severity, step::InjectStep},
 };
 use soak_plan::run::StepPlan;
 
@@ -81,7 +78,7 @@ impl<'a> RunMetrics<'a> {
 
     fn set_state(&self, status: &RunState) {
         let is_new = !self.exists();
-        let faults = self.steps(&SECTIONS).filter(|step| matches!(step.action, Action::Inject(_)));
+        let faults = self.steps(&SECTIONS).filter(|step| step.action.injection().is_some());
         let faults = Vec::from_iter(faults.map(|step| step.path.as_str()).collect::<BTreeSet<_>>());
         self.metrics.set_run(&self.namespace, &self.name, RunView { status, schedule: self.schedule, faults: &faults });
         if is_new && self.exists() {

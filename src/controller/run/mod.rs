@@ -18,7 +18,7 @@ pub(crate) mod test_operator;
 pub(crate) mod workers;
 
 use std::{
-    sync::{Arc, LazyLock},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -49,7 +49,7 @@ use soak_api::{
 };
 use soak_engine::Decision;
 use soak_limits::{
-    clock,
+    LIMITS, clock,
     fair::{self, FairPermit, FairSemaphore},
     memory::{self, OutOfMemory},
 };
@@ -62,10 +62,6 @@ const MAX_ROUNDS: usize = 64;
 const VALIDATION_DELAY: Duration = Duration::from_secs(3);
 /// Interval of reconciles without an event. Lost watch events delay a run only for this time.
 const RESYNC_INTERVAL: Duration = Duration::from_mins(5);
-
-/// Permits for reconciles that resolve and parse their spec. No memory budget covers this work, because the size of the parsed spec is
-/// not known in advance.
-static PREPARATIONS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(16));
 
 /// Controller of `SoakRun`.
 pub struct RunController {
@@ -179,7 +175,7 @@ async fn reconcile_run(
         phase = section.and_then(|section| section.phases.last()).map_or("", |phase| phase.name.as_str()),
     );
     let future = async {
-        let preparation = PREPARATIONS.acquire(&share_of(metadata)).await;
+        let preparation = LIMITS.preparations.acquire(&share_of(metadata)).await;
         let (mut missing, stored) = (None, run.clone());
         let restored = template::restore_spec(ctx, &run, cache).await;
         let spec_changed = matches!(restored, Ok(Some(_)));

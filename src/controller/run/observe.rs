@@ -13,7 +13,7 @@ use crate::controller::ControllerContext;
 use soak_actions::steps::{self, RunIdentity, StepContext};
 use soak_api::{
     SoakRun,
-    checkpoint::{RunState, StepState},
+    checkpoint::RunState,
     names::{FINALIZER, reason},
 };
 use soak_expr::Scope;
@@ -30,7 +30,7 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
     let uid = run.metadata.uid.as_deref().unwrap_or_default();
     let status = run.status.clone().unwrap_or_default();
     let digest = plan.as_ref().map_or_else(|_| String::new(), |plan| plan.digest.clone());
-    let active_steps = live_steps(&status);
+    let active_steps = status.live_steps();
     if is_completed(run, &status) {
         cache.connections.disconnect();
         cache.drop_redactor();
@@ -194,7 +194,7 @@ fn observe_steps(
 /// event reports this.
 pub fn next_pending_deadline(ctx: &ControllerContext, cache: &RunCache, run: &SoakRun) -> Option<DateTime<Utc>> {
     let clusters = cache.connections.clusters(&ctx.clusters);
-    let active_steps = run.status.as_ref().map(live_steps).unwrap_or_default();
+    let active_steps = run.status.as_ref().map(RunState::live_steps).unwrap_or_default();
     let identity = run_identity(run);
     let now = clock::now();
     active_steps
@@ -202,25 +202,6 @@ pub fn next_pending_deadline(ctx: &ControllerContext, cache: &RunCache, run: &So
         .flat_map(|key| clusters.all().filter_map(|(_, cluster)| steps::next_check_at(cluster, &identity, key)))
         .filter(|at| *at > now)
         .min()
-}
-
-/// Returns the step attempts that are active according to the status.
-pub fn live_steps(status: &RunState) -> Vec<StepKey> {
-    let Some(section) = &status.current_section else { return Vec::new() };
-    let mut active = Vec::new();
-    for phase in &section.phases {
-        for step in phase.steps.iter().filter(|step| matches!(step.state, StepState::Active | StepState::Stopping)) {
-            active.push(StepKey {
-                run_attempt: status.attempt,
-                section: section.section,
-                cycle: section.cycle,
-                phase: phase.name.clone(),
-                step: step.name.clone(),
-                attempt: step.attempt,
-            });
-        }
-    }
-    active
 }
 
 /// Returns the identity of the run for its steps.

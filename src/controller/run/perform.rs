@@ -301,7 +301,7 @@ async fn run_step_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, ke
 /// Returns whether the start of a step only reads from the cluster.
 pub fn starts_read_only(plan: &Plan, key: &StepKey) -> bool {
     let step = plan.step(key.section, &key.phase, &key.step);
-    step.is_some_and(|step| step.action.start_behavior() == StartBehavior::ReadOnly)
+    step.is_some_and(|step| step.action.behavior().start == StartBehavior::ReadOnly)
 }
 
 /// Returns whether a write is so recent that no other replica can have given up its intents.
@@ -427,7 +427,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::controller::run::{observe::live_steps, test_operator};
+    use crate::controller::run::test_operator;
     use soak_plan::{Observations, Validation};
 
     #[test]
@@ -444,7 +444,7 @@ mod tests {
         let plan = Plan::parse(&run.spec).unwrap();
         let observations = Observations { validation: Some(Validation::Accepted), ..Observations::default() };
         let status = soak_engine::decide(Ok(&plan), &run, &observations, soak_limits::clock::now()).status;
-        let keys = live_steps(&status);
+        let keys = status.live_steps();
         let effects = keys.into_iter().map(Effect::StartStep).collect();
         let kept = memory_of_waiting_tasks(plan, SoakRun { status: Some(status), ..run }, effects);
         assert!(kept < 16 * 250_000, "{kept}");

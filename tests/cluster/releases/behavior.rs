@@ -6,10 +6,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use super::control_plane::{ControlPlane, Process, stdout};
-use crate::{
-    release::{Names, Release, check_names},
-    support::{script, wait_for},
-};
+use crate::support::{script, wait_for};
+use soak_fixtures::release::{Names, Release, check_names};
 
 #[tokio::test]
 async fn released_variables_exit_codes_and_files_exist() {

@@ -14,10 +14,8 @@ use chrono::{DateTime, TimeDelta, Utc};
 use kube::{Client, Config, config::Kubeconfig};
 use serde_json::{Value, json};
 
-use crate::{
-    release::Release,
-    support::{Namespace, install_crds, plugin_path, wait_for},
-};
+use crate::support::{Namespace, install_crds, plugin_path, wait_for};
+use soak_fixtures::release::Release;
 
 /// Age of the namespace when the operator starts. The durations of the faults have ended, but the timeouts of the run have not.
 const AGE: TimeDelta = TimeDelta::minutes(30);

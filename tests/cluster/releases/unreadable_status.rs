@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use super::control_plane::{ControlPlane, free_addresses};
-use crate::{release::Release, support::wait_for};
+use crate::support::wait_for;
+use soak_fixtures::release::Release;
 
 /// Kind and name of an object, a field of its status with an unreadable value, and a part of the expected message.
 const CASES: [[&str; 5]; 5] = [

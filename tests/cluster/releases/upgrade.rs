@@ -9,7 +9,8 @@ use super::{
     control_plane::{ControlPlane, stdout},
     difference,
 };
-use crate::{release::Release, support::wait_for};
+use crate::support::wait_for;
+use soak_fixtures::release::Release;
 
 const API: &str = "soak.dev/v1alpha1";
 

@@ -6,8 +6,10 @@ use clap::{Arg, Command, CommandFactory};
 use regex::Regex;
 use serde_json::Value;
 
-use soak_actions::{faults, steps};
-use soak_api::names::{condition_type, event, reason};
+use soak_api::{
+    names::{condition_type, event, reason},
+    spec::{fault::Fault, step::Action},
+};
 use soak_operator::{process::Options, telemetry::Metrics};
 
 /// Page in `docs/reference`.
@@ -63,11 +65,11 @@ fn kinds(crds: &[Value]) -> Page {
     Page::new("steps-and-faults.md", "Kinds of steps and faults", introduction)
         .section("Steps", "[Step behavior](step-behavior.md) describes what all steps have in common. Entries in \
              `injections` need the same permissions as `inject` steps.")
-        .table(["Step", "Description", "Permissions"], rows(steps::PERMISSIONS, step, "soakrun.md#specphasessteps"))
+        .table(["Step", "Description", "Permissions"], rows(Action::PERMISSIONS, step, "soakrun.md#specphasessteps"))
         .section("Faults", "[Fault behavior](fault-behavior.md) describes how targets are selected, and what faults need besides permissions.")
         .table(
             ["Fault", "Description", "Permissions"],
-            rows(faults::PERMISSIONS, spec("FailureInjection"), "failureinjection.md#spec"),
+            rows(Fault::PERMISSIONS, spec("FailureInjection"), "failureinjection.md#spec"),
         )
 }
 

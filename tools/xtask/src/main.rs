@@ -220,15 +220,10 @@ fn run_cluster(command: ClusterCommand) -> Result<()> {
 }
 
 #[cfg(test)]
-#[path = "../../../tests/support/command_names.rs"]
-mod command_names;
-#[cfg(test)]
-#[path = "../../../tests/support/release.rs"]
-mod release;
-
-#[cfg(test)]
 mod tests {
     use clap::CommandFactory;
+
+    use soak_fixtures::{command_names, release};
 
     use super::*;
 

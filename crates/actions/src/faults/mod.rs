@@ -98,9 +98,6 @@ impl From<InjectionError> for TargetSearch {
 
 /// Plans a kind of fault.
 pub(crate) trait FaultKind {
-    /// Permissions that the injection's service account needs, for the documentation.
-    const PERMISSIONS: &'static str;
-
     /// Returns a journal entry for each target and for each other object that the fault affects. Changes nothing, but checks with dry runs
     /// that the API server will accept the changes. `targets` is empty if the fault has no target selector.
     async fn entries(
@@ -122,10 +119,7 @@ pub(crate) trait FaultKind {
 }
 
 macro_rules! list_permissions {
-    (() $($(#[$doc:meta])* $field:ident $name:literal $variant:ident($type:ident);)+) => {
-        /// Names of all fault kinds, with the permissions that the injection's service account needs for them.
-        pub const PERMISSIONS: &[(&str, &str)] = &[$(($name, <soak_api::spec::fault::$type as FaultKind>::PERMISSIONS)),+];
-    };
+    (() $($(#[$doc:meta])* $field:ident $name:literal $variant:ident($type:ident);)+) => {};
 }
 
 soak_api::fault_kinds!([list_permissions]());

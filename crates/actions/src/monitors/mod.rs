@@ -10,12 +10,7 @@ mod pods;
 mod promql;
 mod usage;
 
-use std::{
-    collections::BTreeMap,
-    panic::AssertUnwindSafe,
-    sync::{Arc, LazyLock},
-    time::Duration,
-};
+use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use chrono::{DateTime, SubsecRound, Utc};
 use futures::FutureExt;
@@ -30,8 +25,8 @@ use fetch::Fetcher;
 use soak_api::checkpoint::MonitorStatus;
 use soak_expr::Scope;
 use soak_limits::{
-    clock,
-    fair::{self, FairSemaphore, NAMESPACE},
+    LIMITS, clock,
+    fair::{self, NAMESPACE},
     memory::{self, CacheMemory},
 };
 use soak_net::{
@@ -43,14 +38,10 @@ use soak_plan::monitor::{MonitorError, MonitorObservation, MonitorPlan, Subject,
 pub(crate) use fetch::empty_response;
 pub use permissions::validate;
 
-/// Maximum number of concurrent evaluations in all runs. Each can use 1 MiB for a response.
-const MAX_CONCURRENT_EVALUATIONS: usize = 32;
 /// Minimum time between evaluations that are caused by changes of a watched object.
 const CHANGE_DELAY: Duration = Duration::from_millis(500);
 /// Time after which a monitor fails if its watch has not caught up.
 const MAX_OUTDATED_TIME: Duration = Duration::from_secs(3);
-
-static EVALUATION_SLOTS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_CONCURRENT_EVALUATIONS));
 
 /// Context of the monitors of one run.
 #[derive(Clone)]
@@ -277,7 +268,7 @@ async fn evaluate(
     ctx: &MonitorContext,
     fetcher: &mut Fetcher,
 ) -> Result<Option<Vec<SubjectEvaluation>>, MonitorError> {
-    let slot = EVALUATION_SLOTS.acquire(&ctx.namespace).await;
+    let slot = LIMITS.evaluations.acquire(&ctx.namespace).await;
     let timeout = plan.timeout();
     let data = tokio::time::timeout(timeout, fetcher.fetch(&plan.source)).await;
     let subjects: Option<Vec<Subject>> = match data {
@@ -344,6 +335,6 @@ mod tests {
             tokio::time::advance(Duration::from_millis(950)).await;
             assert!(evaluation.now_or_never().is_none());
         });
-        assert!(EVALUATION_SLOTS.try_acquire_many("n", MAX_CONCURRENT_EVALUATIONS / 2).is_none());
+        assert!(LIMITS.evaluations.try_acquire_many("n", LIMITS.evaluations.capacity() / 2).is_none());
     }
 }

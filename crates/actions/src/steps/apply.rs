@@ -174,9 +174,6 @@ async fn handle_failure(target: &ObjectClient, failure: &ApiFailure) -> StartedS
 }
 
 impl StepKind for ApplyStep {
-    const PERMISSIONS: &'static str =
-        "`create`, `get` and `patch` on the kind of the object. Also `delete`, unless `deleteAfter` is `Never`";
-
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         match apply(ctx, self).await {
             Ok(started) => started,

@@ -65,9 +65,6 @@ async fn finish_without_kind(ctx: &StepContext<'_>, reference: &ResourceRef, mis
 }
 
 impl StepKind for DeleteStep {
-    const PERMISSIONS: &'static str =
-        "`get` and `delete` on the kind of the object. Also `list` and `watch`, unless `wait` is `false`";
-
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         let target = match ctx.resolve(&self.object_ref).await {
             Ok(target) => target,

@@ -29,9 +29,6 @@ use soak_plan::{
 const DEFAULT_EXPECTATION: &str = "response.status < 400";
 
 impl StepKind for HttpStep {
-    const PERMISSIONS: &'static str = "None for a `url`. For a `service`, the verb of the method on `services/proxy`, such \
-        as `get` for `GET` or `create` for `POST`";
-
     /// Sends the request and waits for the response. A lost response fails the attempt, and only `retry` starts another.
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         let request = match ctx.render(&self.templates()).and_then(|rendered| {

@@ -76,7 +76,7 @@ fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
     };
     result.outputs.extend(standard_outputs(&status));
     if expects_effect {
-        result.outputs.insert("hadEffect".into(), OutputValue::Bool(status.effect_observed_at.is_some()));
+        result.outputs.insert(InjectStep::HAD_EFFECT.into(), OutputValue::Bool(status.effect_observed_at.is_some()));
     }
     (result.running_at, result.had_outage) = (status.injected_at, status.had_outage);
     result.skipped = status.injected_at.is_none().then(|| Box::new((status.reason, status.message)));
@@ -120,8 +120,8 @@ fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue
     [
         ("fault", text(&status.fault)),
         ("targets", text(&status.target_summary)),
-        ("injectedAt", time(status.injected_at)),
-        ("revertedAt", time(ended_at.filter(|_| was_lasting))),
+        (InjectStep::INJECTED_AT, time(status.injected_at)),
+        (InjectStep::REVERTED_AT, time(ended_at.filter(|_| was_lasting))),
         ("activeSeconds", active.map(OutputValue::Number)),
         (InjectStep::TIME_TO_RECOVER, status.time_to_recover_seconds.map(OutputValue::Number)),
     ]
@@ -131,9 +131,6 @@ fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue
 }
 
 impl StepKind for InjectStep {
-    const PERMISSIONS: &'static str = "`create`, `get`, `patch`, `delete`, `list` and `watch` on \
-        `failureinjections`, and the permissions for the fault";
-
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         to_resource_step(self, ctx).begin(ctx).await
     }

@@ -25,8 +25,6 @@ use soak_plan::protocol::observations::StepResult;
 const MAX_TERMINATING: usize = 256;
 
 impl StepKind for ListStep {
-    const PERMISSIONS: &'static str = "`list` on the kind of the objects";
-
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         match list(self, ctx).await {
             Ok((names, terminating)) => StartedStep::finished(result(&names, terminating, self.limit)),

@@ -45,15 +45,11 @@ pub use logs::{
     read_tail, stream_artifacts, stream_log,
 };
 pub use objects::tracked_objects::{DeleteResult, delete_tracked_object};
-pub use pod::{delete_pod, next_check_at, observe_pods, step_key, stop_pod};
+pub use pod::{delete_pod, next_check_at, observe_pods, stop_pod};
 pub use preflight::validate::validate;
 
 /// Operations of a kind of step. The defaults suit kinds that only send one request.
 trait StepKind {
-    /// Permissions that the run's service account needs, for the documentation. [`permissions`](Self::permissions) returns them for the
-    /// validation.
-    const PERMISSIONS: &'static str;
-
     /// Starts the attempt.
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep;
 
@@ -95,10 +91,7 @@ trait StepKind {
 }
 
 macro_rules! list_permissions {
-    (() $($(#[$doc:meta])* $field:ident $name:literal $variant:ident($type:ident);)+) => {
-        /// Names of all step kinds, with the permissions that the run's service account needs for them.
-        pub const PERMISSIONS: &[(&str, &str)] = &[$(($name, <soak_api::spec::step::$type as StepKind>::PERMISSIONS)),+];
-    };
+    (() $($(#[$doc:meta])* $field:ident $name:literal $variant:ident($type:ident);)+) => {};
 }
 
 soak_api::step_kinds!([list_permissions]());

@@ -12,7 +12,7 @@ use soak_plan::protocol::observations::StepResult;
 /// Maximum number of outputs per step.
 pub const MAX_OUTPUTS: usize = 16;
 /// Maximum length of a string in bytes. The engine limits all outputs together, but only after those of all steps are in memory.
-const MAX_TEXT: usize = 4_096;
+const MAX_TEXT: usize = soak_api::checkpoint::MAX_OUTPUT_BYTES;
 
 /// Evaluates the step's `outputs` with an additional variable, and returns the result of the successful attempt.
 pub(super) fn finish_with(ctx: &StepContext<'_>, variable: &str, value: impl Into<Arc<Value>>) -> StepResult {

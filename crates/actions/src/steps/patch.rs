@@ -50,8 +50,6 @@ pub(super) async fn prepare(ctx: &StepContext<'_>, step: &PatchStep) -> Result<(
 }
 
 impl StepKind for PatchStep {
-    const PERMISSIONS: &'static str = "`patch` on the kind of the object, or on its `subresource`";
-
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         let (target, patch) = match prepare(ctx, self).await {
             Ok(prepared) => prepared,
@@ -63,7 +61,7 @@ impl StepKind for PatchStep {
                 "object",
                 serde_json::to_value(&object).unwrap_or_default(),
             )),
-            Err(failure) if ctx.step.action.start_behavior() == StartBehavior::AtMostOnce => {
+            Err(failure) if ctx.step.action.behavior().start == StartBehavior::AtMostOnce => {
                 unknown_or_fail(&failure).await
             }
             Err(failure) => retry_or_fail(&failure).await,

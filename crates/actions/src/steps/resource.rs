@@ -112,8 +112,6 @@ fn evaluate_object(ctx: &StepContext<'_>, object: Value) -> StepObservation {
 }
 
 impl StepKind for ResourceStep {
-    const PERMISSIONS: &'static str = "`create`, `get`, `delete`, `list` and `watch` on the kind of the object";
-
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         let (target, manifest) = match manifest(ctx, self).await {
             Ok(prepared) => prepared,

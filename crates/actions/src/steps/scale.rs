@@ -42,9 +42,6 @@ fn scaling(message: String) -> StepObservation {
 }
 
 impl StepKind for ScaleStep {
-    const PERMISSIONS: &'static str = "`patch` on the subresource `scale` of the kind, such as `deployments/scale`. \
-        Also `list` and `watch` on the kind, unless `wait` is `false`";
-
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         let replicas = match render_replicas(ctx, self) {
             Ok(replicas) => replicas,

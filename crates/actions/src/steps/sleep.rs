@@ -8,8 +8,6 @@ use soak_api::spec::step::SleepStep;
 use soak_plan::protocol::observations::StepObservation;
 
 impl StepKind for SleepStep {
-    const PERMISSIONS: &'static str = "None";
-
     async fn begin(&self, _ctx: &StepContext<'_>) -> StartedStep {
         StartedStep::without_handle(StepObservation::Unknown)
     }

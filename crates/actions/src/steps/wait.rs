@@ -20,8 +20,6 @@ use soak_plan::protocol::observations::{CATCH_UP_TIME, StepObservation, StepResu
 const TRY_AGAIN: StartedStep = StartedStep::without_handle(StepObservation::Unknown);
 
 impl StepKind for WaitStep {
-    const PERMISSIONS: &'static str = "`list` and `watch` on the kind of the object";
-
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         let target = match ctx.resolve(&self.object_ref).await {
             Ok(target) => target,

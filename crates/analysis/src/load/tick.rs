@@ -9,6 +9,7 @@ use super::{MAX_NAMES, MAX_THRESHOLDS, Tally, Threshold, is_default};
 /// Requests of one worker that have ended within about a second. Times are milliseconds since 1970, by the clock of the worker's node.
 ///
 /// A worker can outlive the version of the operator that started it, so fields can be added, but not changed.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Tick {
@@ -32,10 +33,8 @@ pub struct Tick {
     #[serde(skip_serializing_if = "is_default")]
     pub late: u64,
     /// Times of the first and the last failure.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub failing: Option<(i64, i64)>,
     /// Description of the first failure.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     /// Whether the script has failed, and has not started again yet.
     #[serde(skip_serializing_if = "is_default")]
@@ -44,7 +43,6 @@ pub struct Tick {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub thresholds: BTreeMap<String, Threshold>,
     /// Set in the last tick.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub end: Option<End>,
 }
 

@@ -32,6 +32,7 @@ pub struct CheckResult {
 }
 
 /// Numbers on which the outcome of a check is based. They have the unit of the metric, except for rates and changes, where 1 means 100 %.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Evidence {
@@ -39,31 +40,23 @@ pub struct Evidence {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub metric: String,
     /// Statistic that was checked. Unset for a coverage condition.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub statistic: Option<Statistic>,
     /// Value of the statistic, or number of cycles in which the coverage condition was true. Unset if there are too few samples.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<f64>,
     /// Lower end of the confidence interval. Unset if there are too few samples.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub low: Option<f64>,
     /// Upper end of the confidence interval. Unset if there are too few samples.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub high: Option<f64>,
     /// Smallest allowed value.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub min: Option<f64>,
     /// Largest allowed value.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub max: Option<f64>,
     /// Number of samples.
     pub samples: u64,
     /// Mean of the samples, which later runs use as their baseline. Only set for the statistic `Change`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub mean: Option<f64>,
     /// Name and mean of the run that started the baseline. Later runs pass it on, so that a slow creep stays visible. Only set for the
     /// statistic `Change`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
     /// Whether the check has succeeded only because of an accepted regression.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

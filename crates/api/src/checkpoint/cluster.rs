@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// State of a cluster.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterStatus {
@@ -18,16 +19,13 @@ pub struct ClusterStatus {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
     /// Latest known version of the API server.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// ID of the cluster, which contains the UID of its namespace `kube-system` and a digest of its URL and certificate authority.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cluster_id: String,
     /// Response time of the API server in milliseconds, when the state was last written.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency_milliseconds: Option<i64>,
     /// Time at which `reachable` last changed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_transition_time: Option<DateTime<Utc>>,
 }
 
@@ -48,16 +46,15 @@ fn digest_part<'a>(identity: &'a str, prefix: &str) -> Option<&'a str> {
 }
 
 /// State of the mutex of a run.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MutexStatus {
     /// Name of the mutex.
     pub name: String,
     /// Time at which the run acquired the mutex. Unset while the run waits for it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acquired_at: Option<DateTime<Utc>>,
     /// Name of the run that holds the mutex, while this run waits for it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holder: Option<String>,
 }
 

@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Condition;
-use crate::{spec::step::DeleteAfter, status::condition::unobserved};
+use crate::{records::SuccessRate, spec::step::DeleteAfter, status::condition::unobserved};
 
 mod check;
 mod cluster;
@@ -27,7 +27,7 @@ pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage
 pub use notification::{Notification, NotificationKind, NotificationState};
 pub use section::{
     FailedPods, Failure, FailureClass, OutputValue, PhaseStatus, PreviousAttempt, SectionKind, SectionStatus,
-    StepState, StepStatus,
+    StepFault, StepKey, StepState, StepStatus,
 };
 
 /// Maximum number of steps in a spec, including the members of parallel groups.
@@ -42,9 +42,25 @@ pub const MAX_TRACKED_OBJECTS: usize = 64;
 pub const MAX_UNREVERTED_INJECTIONS: usize = 5;
 /// Number of recent cycles in the status.
 pub const RECENT_CYCLES: usize = 10;
+/// Maximum size of the outputs of a step as JSON, in bytes. The kubelet keeps no more of a termination message.
+pub const MAX_OUTPUT_BYTES: usize = 4_096;
 
 /// Phase of a run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Hash,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::IntoStaticStr,
+)]
 pub enum RunPhase {
     /// The run has not started.
     #[default]
@@ -108,24 +124,15 @@ impl RunPhase {
     }
 
     /// Returns the name of the phase in the status.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Pending => "Pending",
-            Self::Validating => "Validating",
-            Self::SettingUp => "SettingUp",
-            Self::Running => "Running",
-            Self::CoolingDown => "CoolingDown",
-            Self::CleaningUp => "CleaningUp",
-            Self::Succeeded => "Succeeded",
-            Self::Failed => "Failed",
-            Self::Inconclusive => "Inconclusive",
-            Self::Aborted => "Aborted",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 
 /// Outcome of a section, phase or step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, strum::IntoStaticStr,
+)]
 pub enum Outcome {
     /// Everything that is required has succeeded.
     Succeeded,
@@ -137,12 +144,8 @@ pub enum Outcome {
 
 impl Outcome {
     /// Returns the name of the outcome in statuses and records.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Succeeded => "Succeeded",
-            Self::Failed => "Failed",
-            Self::Inconclusive => "Inconclusive",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 
@@ -226,6 +229,13 @@ pub struct CycleSummary {
     pub digest: String,
 }
 
+impl CycleSummary {
+    /// Returns the reason and the message of the failure, which released formats store in one string.
+    pub fn failure(&self) -> Option<(&str, &str)> {
+        self.reason.split_once(": ")
+    }
+}
+
 /// Distribution of a duration in seconds, or of a numeric output, over all cycles.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Metric {
@@ -298,6 +308,7 @@ pub struct StoredRecords {
 }
 
 /// Complete state of a run. `status/stored.rs` defines how it is stored.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(remote = "Self", rename_all = "camelCase")]
 pub struct RunState {
@@ -320,28 +331,22 @@ pub struct RunState {
     #[serde(default)]
     pub attempt: u32,
     /// Value of `spec.rerunToken` when the run attempt started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rerun_token: Option<String>,
     /// Digest of all fields of the spec that must not change during the run attempt.
     #[serde(default)]
     pub spec_digest: String,
     /// Time at which the run attempt started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<DateTime<Utc>>,
     /// Time at which the run attempt finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<DateTime<Utc>>,
     /// Time at which the operator first reconciled the run attempt.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queued_at: Option<DateTime<Utc>>,
     /// Time since which the run is suspended.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspended_at: Option<DateTime<Utc>>,
     /// Total duration of earlier suspensions in milliseconds.
     #[serde(default)]
     pub suspended_milliseconds: i64,
     /// Set after a failed cycle, until its objects are deleted.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
     /// Whether the API server has accepted the spec.
     #[serde(default)]
@@ -356,7 +361,6 @@ pub struct RunState {
     #[serde(default)]
     pub cycles: CycleCounts,
     /// Start of the first cycle, while all cycles have failed with the same infrastructure error.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failing_since: Option<DateTime<Utc>>,
     /// Number of cycles that failed with an infrastructure error.
     #[serde(default, skip_serializing_if = "is_zero")]
@@ -370,6 +374,8 @@ pub struct RunState {
     /// Share of successful cycles with its confidence interval, such as `0.950 (0.764-0.991)`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub success_rate: String,
+    /// Figures of `success_rate`.
+    pub success: Option<SuccessRate>,
     /// Current cluster of each role.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub roles: BTreeMap<String, String>,
@@ -380,19 +386,14 @@ pub struct RunState {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub clusters: Vec<ClusterStatus>,
     /// Mutex of the run. Set when the run first requests it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutex: Option<MutexStatus>,
     /// Setup, cycle or cleanup that is running, or whose record is not stored yet.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current_section: Option<SectionStatus>,
     /// Time at which the next cycle starts.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_cycle_at: Option<DateTime<Utc>>,
     /// Cause for the end of the run. Set before the cleanup.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub termination: Option<Termination>,
     /// Failure of the cleanup.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup_failure: Option<Failure>,
     /// Names of the injections whose faults remain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -416,16 +417,13 @@ pub struct RunState {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub metrics: Vec<Metric>,
     /// State of checks and coverage conditions.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checks: Option<Box<ChecksState>>,
     /// Stored records of the run attempt.
     #[serde(default)]
     pub records: StoredRecords,
     /// Alerts of monitors.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alerts: Option<Alerts>,
     /// Time at which the last successful cycle finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub succeeded_at: Option<DateTime<Utc>>,
     /// Numbers and booleans that the last cycle has returned, by `STEP.OUTPUT`. At most [`MAX_LAST_OUTPUTS`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -450,6 +448,14 @@ pub(crate) const fn is_zero(value: &u32) -> bool {
 }
 
 impl RunState {
+    /// Returns the step attempts that may be running in a cluster.
+    pub fn live_steps(&self) -> Vec<StepKey> {
+        let Some(section) = &self.current_section else { return Vec::new() };
+        let steps = section.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
+        let live = steps.filter(|(_, step)| step.state.is_live());
+        live.map(|(phase, step)| section.step_key(self.attempt, phase, step)).collect()
+    }
+
     /// Returns the states of the monitors.
     pub fn monitors(&self) -> &[MonitorStatus] {
         self.alerts.as_ref().map_or(&[], |alerts| &alerts.monitors)
@@ -506,6 +512,7 @@ impl Default for RunState {
             progress: String::new(),
             current_step: String::new(),
             success_rate: String::new(),
+            success: None,
             roles: BTreeMap::new(),
             role_swaps: 0,
             clusters: Vec::new(),

@@ -25,6 +25,7 @@ pub enum AlertState {
 }
 
 /// Alert of one rule for one subject.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Alert {
@@ -44,13 +45,10 @@ pub struct Alert {
     /// Time since which the condition is true.
     pub since: DateTime<Utc>,
     /// Time at which the alert started to fire.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fired_at: Option<DateTime<Utc>>,
     /// Time since which the condition is false, while the alert continues to fire.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clear_since: Option<DateTime<Utc>>,
     /// Time at which the alert ended.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resolved_at: Option<DateTime<Utc>>,
     /// Observation that caused the alert.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -58,6 +56,7 @@ pub struct Alert {
 }
 
 /// Resource usage of a pod, with one series for each resource. `S` is the format of the series.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PodUsage<S> {
@@ -66,10 +65,8 @@ pub struct PodUsage<S> {
     /// UID of the pod. A pod that replaces another one can have the same name, but not the same UID.
     pub uid: String,
     /// Time at which the pod was created.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created_at: Option<DateTime<Utc>>,
     /// Memory limit in bytes. Unset if the pod has none, or if it has several containers without a common limit.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_limit: Option<u64>,
     /// Samples of `cpu` in cores, `memory` and `disk` in bytes, and `restarts`.
     pub series: BTreeMap<String, S>,
@@ -90,6 +87,7 @@ impl<S> PodUsage<S> {
 }
 
 /// State of a monitor.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MonitorStatus {
@@ -103,7 +101,6 @@ pub struct MonitorStatus {
     #[serde(default)]
     pub failed_milliseconds: i64,
     /// Time up to which the operator has counted failures in `failedMilliseconds`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_until: Option<DateTime<Utc>>,
     /// Samples since the start of the run, reduced to a limited number and encoded as a string.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -112,13 +109,10 @@ pub struct MonitorStatus {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_samples: bool,
     /// Time of the last sample in `series`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub series_end: Option<DateTime<Utc>>,
     /// Time at which the latest recorded section finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded_until: Option<DateTime<Utc>>,
     /// End time of the latest condition that was checked for a missed alert.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alerted_until: Option<DateTime<Utc>>,
     /// Samples of each pod of a `podUsage` monitor, or of each subject of another monitor, encoded like `series`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -126,6 +120,7 @@ pub struct MonitorStatus {
 }
 
 /// State of all monitors.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Alerts {
@@ -136,13 +131,10 @@ pub struct Alerts {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub items: Vec<Alert>,
     /// Time at which the first cycle started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_cycle_at: Option<DateTime<Utc>>,
     /// Time at which the next cycle started to wait for an evaluation of the monitors.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cycle_due_at: Option<DateTime<Utc>>,
     /// Time at which the next status write is due. If the operator is down at this time, its downtime counts from this time.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renew_at: Option<DateTime<Utc>>,
     /// Time for which no monitor ran since the first cycle started, because the operator was down, in milliseconds.
     #[serde(default)]
@@ -151,7 +143,6 @@ pub struct Alerts {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub truncated: bool,
     /// Description of the first alert that fails the run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
     /// State of each monitor.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -7,7 +7,7 @@ use super::RecordRef;
 use crate::spec::monitor::Severity;
 
 /// Subject of a notification.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum NotificationKind {
     /// A cycle failed after a successful one, or as the first one.
     CycleFailed,
@@ -23,18 +23,13 @@ pub enum NotificationKind {
 
 impl NotificationKind {
     /// Returns the name that receivers see.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::CycleFailed => "CycleFailed",
-            Self::Recovered => "Recovered",
-            Self::AlertFiring => "AlertFiring",
-            Self::FaultNotReverted => "FaultNotReverted",
-            Self::RunFinished => "RunFinished",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 
 /// Notification about a run.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Notification {
@@ -54,13 +49,11 @@ pub struct Notification {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub subject: String,
     /// Section during which the event occurred, or whose failure explains the verdict.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub record: Option<RecordRef>,
     /// Number of earlier notifications that this one replaces, because there were too many.
     #[serde(default, skip_serializing_if = "super::is_zero")]
     pub omitted: u32,
     /// Time from which the notification can be sent. Unset while it waits, because there were too many within an hour.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub released_at: Option<DateTime<Utc>>,
 }
 

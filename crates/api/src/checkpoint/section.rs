@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Outcome;
-use crate::records::LoadRecord;
+use crate::{records::LoadRecord, spec::step::InjectStep};
 
 /// Kind of a section.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
@@ -59,7 +59,21 @@ impl StepState {
 }
 
 /// Class of a failure. It shows whether the failure says something about the system under test.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Hash,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::IntoStaticStr,
+)]
 pub enum FailureClass {
     /// A retry can help, for example after a conflict, an eviction or an error of a server.
     Transient,
@@ -74,13 +88,8 @@ pub enum FailureClass {
 
 impl FailureClass {
     /// Returns the name of the class in statuses and records.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Transient => "Transient",
-            Self::Assertion => "Assertion",
-            Self::Timeout => "Timeout",
-            Self::Infrastructure => "Infrastructure",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 
@@ -116,6 +125,7 @@ impl OutputValue {
 }
 
 /// Earlier attempt of a step, or failed pod of its Job.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PreviousAttempt {
@@ -134,10 +144,8 @@ pub struct PreviousAttempt {
     /// Time at which the attempt finished.
     pub finished_at: DateTime<Utc>,
     /// Name of the pod.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<String>,
     /// Exit code of the pod's first container.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
 }
 
@@ -157,6 +165,7 @@ pub struct FailedPods {
 }
 
 /// State of a step.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StepStatus {
@@ -174,10 +183,8 @@ pub struct StepStatus {
     #[serde(default)]
     pub lost_attempts: u32,
     /// Time at which the current attempt started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<DateTime<Utc>>,
     /// Time at which the current attempt was first observed to be running. A pod is pending before that.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running_at: Option<DateTime<Utc>>,
     /// Whether the cluster has reported the start of the current attempt. Only `retry` repeats such an attempt.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -186,13 +193,10 @@ pub struct StepStatus {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ready: bool,
     /// Time at which the operator started to stop the current attempt.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop_requested_at: Option<DateTime<Utc>>,
     /// Time at which the current attempt finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<DateTime<Utc>>,
     /// Time from which the next attempt can start.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry_at: Option<DateTime<Utc>>,
     /// Machine-readable reason for the state, in CamelCase.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -201,35 +205,27 @@ pub struct StepStatus {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
     /// Whether a retry can help. Unset if the attempt has not failed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transient: Option<bool>,
     /// Class of the failure.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub class: Option<FailureClass>,
     /// Whether the phase has continued although the step has failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tolerated: bool,
     /// Name of the cluster on which the current attempt acts. Unset for the operator's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
     /// ID of the cluster on which the current attempt acts.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cluster_id: String,
     /// Time since which the step can't start, because its cluster is unreachable or the API server rejects its object, for example
     /// because of a quota.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocked_at: Option<DateTime<Utc>>,
     /// Time at which the step started to wait for an evaluation of the monitors that its conditions read.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub due_at: Option<DateTime<Utc>>,
     /// Name of the pod of the current attempt.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<String>,
     /// Name of the pod's node.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     /// Exit code of the pod's first container.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
     /// Values that the step returned.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -239,11 +235,15 @@ pub struct StepStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous_attempts: Vec<PreviousAttempt>,
     /// Failed pods of the current attempt of a `job` step.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_pods: Option<Box<FailedPods>>,
 }
 
 impl StepStatus {
+    /// Returns the fault that the step has injected.
+    pub fn fault(&self) -> Option<StepFault> {
+        StepFault::from_outputs(&self.outputs)
+    }
+
     /// Returns the time at which the step failed. After a timeout, the step can finish later, because its pod has a grace period.
     pub fn failed_at(&self) -> Option<DateTime<Utc>> {
         self.stop_requested_at.into_iter().chain(self.finished_at).min()
@@ -251,6 +251,7 @@ impl StepStatus {
 }
 
 /// State of a phase.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PhaseStatus {
@@ -263,22 +264,17 @@ pub struct PhaseStatus {
     /// Time at which the current attempt started, or will start after a delay.
     pub started_at: DateTime<Utc>,
     /// Time at which the current attempt times out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline: Option<DateTime<Utc>>,
     /// Time at which the phase finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<DateTime<Utc>>,
     /// Outcome of the phase. Unset while it is running.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
     /// Cause of the failure. It is set while the steps are still being stopped.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
     /// Whether the run was suspended before all steps of the phase had started.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_suspended: bool,
     /// Time since which the phase has waited only for steps that the operator can't start.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delayed_at: Option<DateTime<Utc>>,
     /// Whether the phase must stop, but first searches for the results of its steps after a restart. No faults start during that time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -291,6 +287,7 @@ pub struct PhaseStatus {
 }
 
 /// Cause of a failure.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Failure {
@@ -302,17 +299,15 @@ pub struct Failure {
     #[serde(default)]
     pub transient: bool,
     /// Exit code of the container that failed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
     /// Class of the failure. Unset if the run was interrupted, and in records of older versions.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub class: Option<FailureClass>,
     /// Name of the injection during whose fault or recovery the failure occurred. Only set for the failure of a section.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub injection: Option<String>,
 }
 
 /// State of a section, which is the setup, a cycle or the cleanup. Each section has one record.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SectionStatus {
@@ -327,19 +322,63 @@ pub struct SectionStatus {
     /// Phases that have started. Unless the section has finished, the last one is running.
     pub phases: Vec<PhaseStatus>,
     /// Outcome of the section. After it is set, only the record must still be stored.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
     /// Cause if the section did not succeed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
     /// Time at which the section finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<DateTime<Utc>>,
     /// Results of the loads. Set when the workers have reported the end of the section.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loads: Option<Vec<LoadRecord>>,
 }
 
 fn outputs_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
     schemars::json_schema!({"type": "object", "x-kubernetes-preserve-unknown-fields": true})
+}
+
+/// Identifies a step attempt within a run.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct StepKey {
+    /// Number of the run attempt.
+    pub run_attempt: u32,
+    /// Kind of the section.
+    pub section: SectionKind,
+    /// Number of the cycle. Zero for the setup and the cleanup.
+    pub cycle: u32,
+    /// Name of the phase.
+    pub phase: String,
+    /// Name of the step, or `group/member`.
+    pub step: String,
+    /// Number of the step attempt, starting at 1.
+    pub attempt: u32,
+}
+
+impl SectionStatus {
+    /// Returns the key of the current attempt of a step.
+    pub fn step_key(&self, run_attempt: u32, phase: &PhaseStatus, step: &StepStatus) -> StepKey {
+        let (phase, attempt, step) = (phase.name.clone(), step.attempt, step.name.clone());
+        StepKey { run_attempt, section: self.section, cycle: self.cycle, phase, step, attempt }
+    }
+}
+
+/// Fault that an `inject` step has injected, according to its outputs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StepFault {
+    /// Start of the fault.
+    pub injected_at: DateTime<Utc>,
+    /// End of the fault. Unset while it lasts, and if nothing needs a revert.
+    pub reverted_at: Option<DateTime<Utc>>,
+    /// Whether the fault lacked the effect that its spec expects.
+    pub had_no_effect: bool,
+}
+
+impl StepFault {
+    /// Returns the fault that outputs describe, or `None` if none was injected.
+    pub fn from_outputs(outputs: &BTreeMap<String, OutputValue>) -> Option<Self> {
+        let time = |name| outputs.get(name).and_then(OutputValue::as_time);
+        Some(Self {
+            injected_at: time(InjectStep::INJECTED_AT)?,
+            reverted_at: time(InjectStep::REVERTED_AT),
+            had_no_effect: outputs.get(InjectStep::HAD_EFFECT) == Some(&OutputValue::Bool(false)),
+        })
+    }
 }

@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::record::{CycleRecord, CycleSchema, Environment, LogRecord, PhaseRecord, RunRef, StepRecord};
+use super::{
+    LoadRecord, SummaryRecord, Verdict,
+    record::{CycleRecord, CycleSchema, Environment, LogRecord, PhaseRecord, RunRef, StepRecord},
+};
 use crate::{
     checkpoint::{
-        FailedPods, Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, SectionKind, SectionStatus, StepState,
-        StepStatus,
+        FailedPods, Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, RunState, SectionKind, SectionStatus,
+        StepState, StepStatus,
     },
     text::cut,
 };
@@ -18,19 +21,6 @@ const WORD: usize = 253;
 /// Maximum length of a message in bytes.
 const MESSAGE: usize = 4_096;
 
-/// End of a pod's log, which was read before the pod was deleted.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LogTail {
-    /// Last lines of the log.
-    pub text: String,
-    /// Whether earlier lines are missing.
-    pub truncated: bool,
-    /// Length of the log in bytes, as far as it was read.
-    pub bytes: u64,
-    /// Path of the complete log in the object store.
-    pub file: Option<String>,
-}
-
 impl CycleRecord {
     /// Creates the record of a section. `logs` contains the logs of its pods by their names.
     ///
@@ -38,7 +28,7 @@ impl CycleRecord {
     pub fn from_status(
         run: &RunRef,
         status: &SectionStatus,
-        logs: &BTreeMap<String, LogTail>,
+        logs: &BTreeMap<String, LogRecord>,
         environment: &Environment,
     ) -> Self {
         // The pattern has all fields, so that a new field of the status doesn't compile until it is handled here.
@@ -81,7 +71,7 @@ fn rerun(run: &RunRef, section: SectionKind, cycle: u32, phase: &str, step: &str
     )
 }
 
-fn phase_record(phase: &PhaseStatus, logs: &BTreeMap<String, LogTail>) -> PhaseRecord {
+fn phase_record(phase: &PhaseStatus, logs: &BTreeMap<String, LogRecord>) -> PhaseRecord {
     let PhaseStatus {
         name,
         attempt,
@@ -111,7 +101,7 @@ fn phase_record(phase: &PhaseStatus, logs: &BTreeMap<String, LogTail>) -> PhaseR
     }
 }
 
-fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogTail>) -> StepRecord {
+fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogRecord>) -> StepRecord {
     let StepStatus {
         name,
         state,
@@ -167,7 +157,7 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogTail>) -> StepRecor
         timeout_seconds: None,
         container: None,
         exit_code: *exit_code,
-        log: pod.as_ref().and_then(|pod| logs.get(pod)).map(log_record).or_else(|| failed_pod_log(failed_pods?)),
+        log: pod.as_ref().and_then(|pod| logs.get(pod)).cloned().or_else(|| failed_pod_log(failed_pods?)),
         artifacts: None,
         reproduce: None,
         previous_attempts: previous_attempts.iter().chain(pod_failures).map(previous_attempt).collect(),
@@ -225,10 +215,6 @@ fn failure_record(failure: &Failure) -> Failure {
     Failure { reason: cut(&failure.reason, WORD), message: cut(&failure.message, MESSAGE), ..failure.clone() }
 }
 
-fn log_record(tail: &LogTail) -> LogRecord {
-    LogRecord { text: tail.text.clone(), truncated: tail.truncated, bytes: tail.bytes, file: tail.file.clone() }
-}
-
 fn failed_pod_log(pods: &FailedPods) -> Option<LogRecord> {
     let FailedPods { failures: _, log, is_log_truncated } = pods;
     let record = LogRecord { text: log.clone(), truncated: *is_log_truncated, bytes: log.len() as u64, file: None };
@@ -240,6 +226,24 @@ fn seconds(span: TimeDelta) -> f64 {
     span.as_seconds_f64().max(0.0)
 }
 
+impl SummaryRecord {
+    /// Creates the part of a summary that the status of a run contains. The run can still be active.
+    pub fn from_status(run: RunRef, status: &RunState) -> Self {
+        Self {
+            run,
+            verdict: Verdict { phase: status.phase, reason: status.reason.clone(), message: status.message.clone() },
+            started_at: status.started_at,
+            finished_at: status.finished_at,
+            cycles: status.cycles.clone(),
+            success_rate: status.success,
+            role_swaps: status.role_swaps,
+            checks: status.check_results().to_vec(),
+            loads: status.loads.iter().map(LoadRecord::for_summary).collect(),
+            ..Self::default()
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -249,7 +253,7 @@ mod tests {
     fn record() -> CycleRecord {
         let logs = BTreeMap::from([(
             "switchover-load-c12-a".to_owned(),
-            LogTail { text: "done\n".into(), truncated: true, bytes: 70_000, file: None },
+            LogRecord { text: "done\n".into(), truncated: true, bytes: 70_000, file: None },
         )]);
         CycleRecord::from_status(&run(), &section(), &logs, &environment())
     }

@@ -12,6 +12,7 @@ use crate::checkpoint::{LoadResults, LoadStatus};
 use soak_analysis::load::{Histogram, Point, Tally};
 
 /// Number and latency of requests. Failed requests never lower the latency. It is unset if no request has succeeded.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Figures {
@@ -20,16 +21,12 @@ pub struct Figures {
     /// Number of failed requests.
     pub failures: u64,
     /// Median latency.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub p50_seconds: Option<f64>,
     /// 95th percentile of the latency.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub p95_seconds: Option<f64>,
     /// 99th percentile of the latency.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub p99_seconds: Option<f64>,
     /// Highest latency.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub max_seconds: Option<f64>,
 }
 

@@ -129,15 +129,13 @@ impl Measurements {
             }
         }
         // The slowest recoveries must not drop out of the samples.
-        let injected_at = step.outputs.get("injectedAt").and_then(OutputValue::as_time);
+        let injected_at = step.fault().map(|fault| fault.injected_at);
         let times =
             injected_at.zip(step.finished_at).filter(|_| !step.outputs.contains_key(InjectStep::TIME_TO_RECOVER));
         let Some(seconds) = times.map(|(from, to)| (to - from).as_seconds_f64()) else { return };
         if step.reason == reason::NOT_RECOVERED {
             self.entry(metric(InjectStep::TIME_TO_RECOVER)).values.push((seconds, 1));
-        } else if step.outcome == Some(Outcome::Succeeded)
-            && step.outputs.get("hadEffect") != Some(&OutputValue::Bool(false))
-        {
+        } else if step.outcome == Some(Outcome::Succeeded) && step.fault().is_some_and(|fault| !fault.had_no_effect) {
             self.entry(metric(InjectStep::TIME_TO_RECOVER)).upper_bounds.push(seconds);
         }
     }

@@ -19,7 +19,6 @@ pub mod samples;
 #[cfg(test)]
 mod text_tests;
 
-pub use from_status::LogTail;
 pub use index::{Index, IndexSchema, IndexedFile};
 pub use load::{FaultImpact, Figures, LoadRecord, PointRecord, RequestsRecord};
 pub use measurements::Measurement;

@@ -23,13 +23,13 @@ pub struct CrdVersion {
 }
 
 /// Data about who started a run, and with which spec and versions. It is stored before the first step.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Provenance {
     /// User or tool that requested the run: the annotation `soak.dev/requested-by`, or the field manager that last changed the spec.
     pub requested_by: String,
     /// Commit of the run's manifest, if an annotation contains it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
     /// Annotations and labels of GitOps tools, and the one that contains the commit.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -41,7 +41,6 @@ pub struct Provenance {
     #[schemars(schema_with = "anything")]
     pub spec: Option<Value>,
     /// Name of the template.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub template: Option<String>,
     /// Version of the operator.
     pub operator_version: String,

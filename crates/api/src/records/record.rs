@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     Duration,
-    checkpoint::{Failure, FailureClass, Outcome, OutputValue, PreviousAttempt, SectionKind, StepState},
+    checkpoint::{Failure, FailureClass, Outcome, OutputValue, PreviousAttempt, SectionKind, StepFault, StepState},
 };
 
 /// Version of [`CycleRecord`]. Fields can be added within a version, but not changed or removed.
@@ -58,7 +58,7 @@ pub struct Environment {
     /// Kubernetes version of each cluster.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clusters: BTreeMap<String, String>,
-    /// Seed for random choices. Unset if the run makes none.
+    /// Seed for random choices: `spec.seed`, or a number that is derived from the UID of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
     /// Digest of the setup, the phases, the injections, the loads, the monitors and the cooldown. Only set in summaries.
@@ -150,35 +150,29 @@ const fn is_zero(count: &u32) -> bool {
 }
 
 /// Result of a step.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StepRecord {
     /// Name of the step, or `group/member`.
     pub name: String,
     /// Kind of the step, such as `pod` or `wait`. Unset if it is unknown.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
     /// Final state of the step.
     pub state: StepState,
     /// Number of step attempts. Zero if the step never started.
     pub attempts: u32,
     /// Outcome of the step. Unset if it never started or was stopped, or if it failed and `continueOnFailure` is set.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
     /// Time at which the last attempt started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<DateTime<Utc>>,
     /// Time at which the last attempt was first observed to be running.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running_at: Option<DateTime<Utc>>,
     /// Time at which the last attempt finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<DateTime<Utc>>,
     /// Duration of the last attempt in seconds, without the time in which it was pending.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
     /// Time in seconds until the last attempt was running. A pod must first be scheduled, and its images must be pulled.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending_seconds: Option<f64>,
     /// Machine-readable reason for the outcome, in CamelCase.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -187,41 +181,30 @@ pub struct StepRecord {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
     /// Whether a retry can help. Unset if the step has not failed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transient: Option<bool>,
     /// Class of the failure.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub class: Option<FailureClass>,
     /// Name of the cluster on which the last attempt acted. Unset for the operator's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
     /// Values that the step returned.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "outputs")]
     pub outputs: BTreeMap<String, OutputValue>,
     /// Name of the last attempt's pod.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<String>,
     /// Name of the pod's node.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     /// Maximum duration of a step attempt in seconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_seconds: Option<f64>,
     /// Program of the pod's first container.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container: Option<ContainerRecord>,
     /// Exit code of the pod's first container.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
     /// End of the last attempt's log. For a `job` step, end of the log of the last failed pod.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<LogRecord>,
     /// Files that the last attempt produced. Unset if the step stores none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub artifacts: Option<ArtifactsRecord>,
     /// Command that repeats a failed step with the same inputs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reproduce: Option<String>,
     /// Last five earlier attempts, oldest first. For a `job` step, the failed pods of the last attempt follow, with that attempt's number.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -229,6 +212,11 @@ pub struct StepRecord {
 }
 
 impl StepRecord {
+    /// Returns the fault that the step has injected.
+    pub fn fault(&self) -> Option<StepFault> {
+        StepFault::from_outputs(&self.outputs)
+    }
+
     /// Returns whether an item of `previous_attempts` is a failed pod of the step's last Job.
     pub fn is_failed_pod(&self, attempt: &PreviousAttempt) -> bool {
         self.kind.as_deref() == Some("job") && attempt.attempt == self.attempts
@@ -236,6 +224,7 @@ impl StepRecord {
 }
 
 /// Result of a phase, with the steps of its last attempt.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PhaseRecord {
@@ -246,10 +235,8 @@ pub struct PhaseRecord {
     /// Time at which the first attempt started.
     pub started_at: DateTime<Utc>,
     /// Time at which the last attempt finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<DateTime<Utc>>,
     /// Time in seconds between the start of the first attempt and the end of the last one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
     /// Whether a suspension of the run delayed the phase. Reports and checks then ignore the durations of the phase and of its cycle.
     #[serde(default, skip_serializing_if = "crate::spec::step::is_false")]
@@ -260,13 +247,13 @@ pub struct PhaseRecord {
     /// Outcome of the phase.
     pub outcome: Outcome,
     /// Cause if the phase did not succeed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
     /// Results of the steps, in the order of the spec.
     pub steps: Vec<StepRecord>,
 }
 
 /// Record of a section of a run: the setup, a cycle or the cleanup.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CycleRecord {
@@ -281,28 +268,23 @@ pub struct CycleRecord {
     /// Time at which the section started.
     pub started_at: DateTime<Utc>,
     /// Time at which the section finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<DateTime<Utc>>,
     /// Duration of the section in seconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
     /// Outcome of the section.
     pub outcome: Outcome,
     /// Cause if the section did not succeed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
     /// Whether details are missing, because the record was too large.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub truncated: bool,
     /// Digest of the complete record. Only set if details are missing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub full_digest: Option<String>,
     /// Versions, parameters and roles during the section.
     pub environment: Environment,
     /// Results of the phases that started.
     pub phases: Vec<PhaseRecord>,
     /// State of the objects in `spec.snapshots` after the section failed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<Snapshot>,
     /// Alerts that fired during the section, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -316,11 +298,12 @@ pub struct CycleRecord {
 }
 
 impl CycleRecord {
-    /// Returns the phase and the step that caused the section to fail.
+    /// Returns the phase and the step that caused the section to fail: the first one that failed for the reason of the section.
     pub fn cause(&self) -> Option<(&PhaseRecord, &StepRecord)> {
-        let message = &self.failure.as_ref()?.message;
-        let mut steps = self.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
-        steps.find(|(phase, step)| message.starts_with(&format!("{}: step {}:", phase.name, step.name)))
+        let reason = &self.failure.as_ref()?.reason;
+        let phase = self.phases.iter().find(|phase| phase.outcome != Outcome::Succeeded)?;
+        let is_cause = |step: &&StepRecord| step.outcome == Some(Outcome::Failed) && step.reason == *reason;
+        Some((phase, phase.steps.iter().filter(is_cause).min_by_key(|step| step.finished_at)?))
     }
 
     /// Adds the alerts and samples of monitors.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 
 use super::{
-    CycleRecord, Environment, LogTail, MetricSummary, RunRef, SectionSummary, SuccessRate, SummaryRecord, Verdict,
+    CycleRecord, Environment, LogRecord, MetricSummary, RunRef, SectionSummary, SuccessRate, SummaryRecord, Verdict,
     digest,
 };
 use crate::checkpoint::{
@@ -124,7 +124,7 @@ pub fn section() -> SectionStatus {
 pub fn record() -> CycleRecord {
     let logs = BTreeMap::from([(
         "switchover-load-c12-a".to_owned(),
-        LogTail { text: "warming up\n812.5 requests/s\n".into(), truncated: false, bytes: 29, file: None },
+        LogRecord { text: "warming up\n812.5 requests/s\n".into(), truncated: false, bytes: 29, file: None },
     )]);
     CycleRecord::from_status(&run(), &section(), &logs, &environment())
 }

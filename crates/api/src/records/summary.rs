@@ -90,6 +90,7 @@ pub struct SectionSummary {
 }
 
 /// Summary of a run attempt. It is written last, when the verdict is final.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SummaryRecord {
@@ -100,21 +101,16 @@ pub struct SummaryRecord {
     /// Verdict of the run.
     pub verdict: Verdict,
     /// Time at which the run attempt started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<DateTime<Utc>>,
     /// Time at which the run attempt finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<DateTime<Utc>>,
     /// Duration of the run attempt in seconds, including suspended time.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
     /// Number of cycles by outcome.
     pub cycles: CycleCounts,
     /// Share of successful cycles. Unset if no cycle succeeded or failed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub success_rate: Option<SuccessRate>,
     /// Share of successful cycles, ignoring cycles with transient failures. Unset if no cycle had one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub success_rate_without_transient: Option<SuccessRate>,
     /// Number of times that the roles have swapped.
     #[serde(default, skip_serializing_if = "is_zero")]
@@ -127,19 +123,15 @@ pub struct SummaryRecord {
     /// Last ten cycles, oldest first.
     pub recent_cycles: Vec<CycleSummary>,
     /// Result of the setup. Unset if the run has none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub setup: Option<SectionSummary>,
     /// Result of the cleanup. Unset if the run has none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<SectionSummary>,
     /// Whether details are missing, because the summary was too large.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub truncated: bool,
     /// Digest of the complete summary. Only set if details are missing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub full_digest: Option<String>,
     /// Data about who started the run, and with which spec and versions.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provenance: Option<Provenance>,
     /// State of the objects in `spec.snapshots` at the start and the end.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -7,9 +7,8 @@ use proptest::prelude::*;
 use crate::{
     checkpoint::{Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, SectionStatus, StepState, StepStatus},
     records::{
-        ArtifactRecord, ArtifactsRecord, CycleRecord, Environment, MAX_RECORD_BYTES, RecordText, SkippedFileRecord,
-        SummaryRecord, digest,
-        from_status::LogTail,
+        ArtifactRecord, ArtifactsRecord, CycleRecord, Environment, LogRecord, MAX_RECORD_BYTES, RecordText,
+        SkippedFileRecord, SummaryRecord, digest,
         samples::{at, environment, record, run, section, summary},
         schemas,
     },
@@ -188,7 +187,7 @@ fn built(shape: &SectionShape) -> CycleRecord {
         let pod = format!("{}{index:03}", "p".repeat(60));
         logs.insert(
             pod.clone(),
-            LogTail { text: text(step_shape.unit, step_shape.log), truncated: true, bytes: u64::MAX, file: None },
+            LogRecord { text: text(step_shape.unit, step_shape.log), truncated: true, bytes: u64::MAX, file: None },
         );
         steps.push(step(step_shape, pod));
     }

@@ -17,18 +17,18 @@ pub struct KeyRef {
 }
 
 /// Source of a value, as in the `env` of a container. Exactly one field is set.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ValueSource {
     /// Key of a Secret.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_key_ref: Option<KeyRef>,
     /// Key of a ConfigMap.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config_map_key_ref: Option<KeyRef>,
 }
 
 /// HTTP header. Exactly one of `value` and `valueFrom` is set.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RequestHeader {
@@ -36,11 +36,9 @@ pub struct RequestHeader {
     #[schemars(length(min = 1, max = 256))]
     pub name: String,
     /// Value of the header.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 4096))]
     pub value: Option<String>,
     /// Secret or ConfigMap with the value of the header.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_from: Option<ValueSource>,
 }
 
@@ -62,33 +60,29 @@ impl NamedSecret {
 }
 
 /// Credentials for the header `Authorization`. Exactly one field is set.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Auth {
     /// Secret with a bearer token.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bearer_token: Option<ValueSource>,
     /// Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub basic: Option<NamedSecret>,
 }
 
 /// Certificates for URLs with the scheme `https`.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Tls {
     /// PEM certificates of the certificate authorities that are trusted in addition to the public ones.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 65536))]
     pub ca_bundle: Option<String>,
     /// Secret or ConfigMap with these certificates, instead of `caBundle`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_bundle_from: Option<ValueSource>,
     /// Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_certificate: Option<NamedSecret>,
     /// Name that the certificate of the server must have. Defaults to the host of the URL.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub server_name: Option<String>,
     /// Whether to accept any certificate of the server, such as a self-signed one.

@@ -51,6 +51,7 @@ pub struct Criteria {
 }
 
 /// Thresholds for a statistic of a metric over the whole run.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Check {
@@ -64,7 +65,6 @@ pub struct Check {
     #[schemars(length(min = 1, max = 200))]
     pub metric: String,
     /// Name of the metric by which `metric` is divided. Required for the statistic `Ratio`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 200))]
     pub per: Option<String>,
     /// Statistic that is compared with the thresholds: `Min`, `Max`, `Mean`, `Sum`, `P50`, `P90`, `P95`, `P99`, `Ratio`, `FailureRate`,
@@ -72,7 +72,6 @@ pub struct Check {
     pub statistic: Statistic,
     /// Unit of the samples of an output or a monitor, such as `Milliseconds`, `Mebibytes`, `Percent` (0 to 100) or `Fraction` (0 to 1).
     /// Defaults to the unit in which the name of the metric ends.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unit: Option<Unit>,
     /// Smallest allowed value, such as `100`, `2s`, `10Mi` or `5%`. At least one of `min` and `max` is required.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -83,11 +82,9 @@ pub struct Check {
     #[schemars(schema_with = "schema::anything")]
     pub max: Option<Value>,
     /// Number of samples below which the check is inconclusive. The default depends on the statistic, such as 100 for `P99`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000_000))]
     pub min_samples: Option<u32>,
     /// Known regression, for which other thresholds apply until a date.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept: Option<AcceptedRegression>,
 }
 
@@ -204,20 +201,18 @@ pub struct Coverage {
 }
 
 /// Earlier runs with which a run is compared. Exactly one of `run`, `lastRuns` and `path` is required.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Baseline {
     /// Name of a finished run in the same namespace.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub run: Option<String>,
     /// Number of earlier runs to compare with, from 1 to 20. The operator uses the latest runs of the same schedule that succeeded, or that
     /// were inconclusive although their changes were within the thresholds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 20))]
     pub last_runs: Option<u8>,
     /// Directory of a run attempt in the object store, below the directory of the namespace, such as `release-1/UID/a1`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 320))]
     pub path: Option<String>,
     /// Differences that don't prevent a comparison: `Parameters`, `Spec`, `Versions` or `Cluster`.

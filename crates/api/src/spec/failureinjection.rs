@@ -20,6 +20,7 @@ use crate::Duration;
 use crate::status::injection::FailureInjectionStatus;
 
 /// Selector for the objects that a fault affects.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
@@ -33,20 +34,16 @@ use crate::status::injection::FailureInjectionStatus;
 pub struct TargetSelector {
     /// API version of the objects, such as `apps/v1`. Required for `delete`, `scale` and `patch` faults. Other faults affect only pods or
     /// nodes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 317))]
     pub api_version: Option<String>,
     /// Kind of the objects, such as `StatefulSet`. Required for `delete`, `scale` and `patch` faults. Other faults affect only pods or
     /// nodes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub kind: Option<String>,
     /// Namespace of the objects. Defaults to the namespace of the injection.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub namespace: Option<String>,
     /// Name of a single object. Must not be set together with `selector`, `count` or `percent`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub name: Option<String>,
     /// Label selector for the objects.
@@ -54,19 +51,15 @@ pub struct TargetSelector {
     #[schemars(schema_with = "selector::schema")]
     pub selector: Option<LabelSelector>,
     /// CEL condition on `object`, such as `object.status.phase == 'Running'`. Only objects for which it is true are selected.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub filter: Option<String>,
     /// HTTP request that is sent for each object. Only objects whose response meets the condition are selected, for example the leader of a
     /// database.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probe: Option<Box<Probe>>,
     /// Number of matching objects to select at random, from 1 to 64. Defaults to 1. If fewer objects match, all of them are selected.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 64))]
     pub count: Option<u32>,
     /// Percentage of the matching objects to select at random, from 1 to 100. The number of objects is rounded up.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 100))]
     pub percent: Option<u32>,
 }
@@ -99,6 +92,7 @@ pub struct Probe {
 }
 
 /// Criteria for the recovery of the system from a fault.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
@@ -107,22 +101,19 @@ pub struct Probe {
 ))]
 pub struct Recovery {
     /// Object that shows whether the system is healthy. Requires `successCondition`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object_ref: Option<ResourceRef>,
     /// CEL condition on `object` that is true if the system is healthy, such as `ready(object)`. Requires `objectRef`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub success_condition: Option<String>,
     /// HTTP request that succeeds if the system is healthy. It is repeated every 500ms until it succeeds. If the URL is that of a Service,
     /// another replica can respond before the target has recovered.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probe: Option<Box<Probe>>,
     /// Maximum time between the end of the fault and the recovery. If the recovery takes longer, the injection fails. Defaults to 5m.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Duration>,
 }
 
 /// Condition that shows that a fault affects the system.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
@@ -131,19 +122,15 @@ pub struct Recovery {
 ))]
 pub struct FaultEffect {
     /// Object that shows the effect. Requires `successCondition`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object_ref: Option<ResourceRef>,
     /// CEL condition on `object` that is true if the fault has its effect, such as `!ready(object)`. `object` is null if the object doesn't
     /// exist. Requires `objectRef`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub success_condition: Option<String>,
     /// HTTP request whose response shows the effect. It is repeated every 500ms. Without a response, `response.status` is 0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probe: Option<Box<Probe>>,
     /// Maximum time until the effect of a fault without a duration, such as `podKill`. Defaults to 30s. Other faults must have their effect
     /// within their `duration`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Duration>,
 }
 
@@ -176,6 +163,7 @@ pub struct Alternative {
 }
 
 /// Specification of an injection.
+#[serde_with::skip_serializing_none]
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[kube(
     group = "soak.dev",
@@ -209,11 +197,9 @@ pub struct FailureInjectionSpec {
     pub service_account_name: String,
     /// Secret with the kubeconfig of the cluster on which the fault is injected. The service account needs permission to read the Secret,
     /// and the user of the kubeconfig needs the permissions for the fault. Defaults to the operator's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kubeconfig_secret_ref: Option<SecretKeyRef>,
     /// Objects that the fault affects. At least one of `name`, `selector`, `filter` and `probe` is required. `toxiproxy` and `resource`
     /// faults have no target.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<Box<TargetSelector>>,
     /// Fault to inject.
     #[serde(flatten)]
@@ -225,15 +211,12 @@ pub struct FailureInjectionSpec {
     pub alternatives: Vec<Alternative>,
     /// Time for which the fault is active. Required for all faults that are reverted. `podKill`, `delete` without `restore`, and `process`
     /// with a signal other than `SIGSTOP` ignore it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub duration: Option<Duration>,
     /// Time at which the fault is injected. Defaults to the creation of the injection.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_at: Option<DateTime<Utc>>,
     /// Maximum delay of the start. If the fault can't be injected by then, for example because another injection affects the same target,
     /// the injection fails. Defaults to 5m.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub starting_deadline: Option<Duration>,
     /// Policy if no object matches `target`. `Fail` (default): the injection fails. `Skip`: it ends as `Skipped`. `Wait`: it waits for a
     /// matching object until its starting deadline.
@@ -241,15 +224,12 @@ pub struct FailureInjectionSpec {
     pub on_no_target: NoTargetPolicy,
     /// Condition that must become true while the fault is active. Otherwise, the injection ends with the reason `NoEffect`, and its cycle
     /// is inconclusive.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effect: Option<Box<FaultEffect>>,
     /// Criteria for the recovery of the system. `status.timeToRecover` is the time from the start of the fault until the recovery. The time
     /// after the fault is the difference between `status.revertedAt` and `status.recoveredAt`. If unset, the injection ends when the fault
     /// is reverted.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery: Option<Box<Recovery>>,
     /// Seed for random choices. Injections with the same seed make the same choices. Defaults to a value derived from the injection's UID.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 9_007_199_254_740_991u64))]
     pub seed: Option<u64>,
     /// Whether to abort the injection. An active fault is reverted immediately. A fault that is not active yet is not injected.
@@ -259,6 +239,5 @@ pub struct FailureInjectionSpec {
     #[serde(default, skip_serializing_if = "is_false")]
     pub dry_run: bool,
     /// Time between the end of the injection and its deletion. If unset, or if its fault remains, the injection is kept.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_after_finished: Option<Duration>,
 }

@@ -36,11 +36,11 @@ pub struct Load {
 }
 
 /// Requests and workers of a load. Exactly one of `http`, `k6` and `locust` is set.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LoadSpec {
     /// Number of requests per second that all workers together send with `http`. With `stages`, the rate at the start, which defaults to 0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = MAX_RATE))]
     pub rate: Option<u32>,
     /// Changes of the rate of `http`, in order. The rate of the last stage continues until the load ends.
@@ -48,28 +48,21 @@ pub struct LoadSpec {
     #[schemars(length(max = MAX_STAGES))]
     pub stages: Vec<Stage>,
     /// Number of pods that share the load. Defaults to 1.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = MAX_WORKERS))]
     pub workers: Option<u32>,
     /// Time at the start of the load whose requests don't count. The first cycle, or the next step, waits for its end. Defaults to 0s.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warm_up: Option<Duration>,
     /// Share of the requested load that the workers must send for the run to succeed, as a percentage. Defaults to `99%`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 12), regex(pattern = PERCENTAGE))]
     pub min_share: Option<String>,
     /// Share of failed requests within ten seconds at which the load stops and fails, such as `50%`. If unset, failures don't stop it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 12), regex(pattern = PERCENTAGE))]
     pub stop_at_failure_rate: Option<String>,
     /// Requests for the built-in generator, which needs no script or image.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<Box<HttpLoad>>,
     /// Script for k6. It determines the rate, and its thresholds become checks of the run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub k6: Option<Box<K6Load>>,
     /// Script for Locust.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub locust: Option<Box<LocustLoad>>,
     /// Environment variables of the workers, each with `name` and `value` or `valueFrom`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -113,6 +106,7 @@ pub struct Stage {
 }
 
 /// Requests of the built-in generator.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HttpLoad {
@@ -124,28 +118,22 @@ pub struct HttpLoad {
     #[schemars(length(max = 32))]
     pub headers: Vec<RequestHeader>,
     /// Credentials of all requests.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auth: Option<Auth>,
     /// Certificates for URLs with the scheme `https`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,
     /// Values that change with each request. URLs and bodies contain them as `$(NAME)`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub variables: Vec<Variable>,
     /// Version of HTTP: `HTTP1` (default) or `HTTP2`, which also works without TLS.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol: Option<Protocol>,
     /// Maximum time from the planned start of a request to the end of its response. Defaults to 10s.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Duration>,
     /// Maximum number of concurrent requests from one worker to one server. Further requests wait, and are dropped at their timeout.
     /// Defaults to 1,000.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 100_000))]
     pub max_in_flight: Option<u32>,
     /// Time after which a connection is replaced, so that new pods of a Service get requests. Defaults to 30s.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connection_lifetime: Option<Duration>,
 }
 
@@ -160,6 +148,7 @@ pub enum Protocol {
 }
 
 /// Request of the built-in generator.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LoadRequest {
@@ -170,7 +159,6 @@ pub struct LoadRequest {
     #[schemars(length(min = 1, max = 2048))]
     pub url: String,
     /// Frequency of the request in relation to the others. Defaults to 1.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub weight: Option<u32>,
     /// HTTP method: `GET` (default), `HEAD`, `POST`, `PUT`, `PATCH`, `DELETE` or `OPTIONS`.
@@ -182,7 +170,6 @@ pub struct LoadRequest {
     #[schemars(length(max = 32))]
     pub headers: Vec<RequestHeader>,
     /// Body of the request. If it starts with `{` or `[`, the header `Content-Type` defaults to `application/json`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 65536))]
     pub body: Option<String>,
     /// Statuses with which the request succeeds. Defaults to all below 400. Redirects are not followed.
@@ -190,22 +177,20 @@ pub struct LoadRequest {
     #[schemars(length(max = 16), inner(range(min = 100, max = 599)))]
     pub expected_status: Vec<u16>,
     /// String that the body of the response must contain.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 4096))]
     pub body_contains: Option<String>,
 }
 
 /// Value that changes with each request. Exactly one of `counter`, `random`, `values` and `uuid` is set.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 pub struct Variable {
     /// Name of the variable.
     #[schemars(length(min = 1, max = 63), regex(pattern = "^[A-Za-z_][A-Za-z0-9_]*$"))]
     pub name: String,
     /// First value of a counter over all requests and workers of the load.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counter: Option<i64>,
     /// Range of random whole numbers.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub random: Option<RandomRange>,
     /// Strings of which each request gets a random one. They are escaped in a URL, and inserted as they are in a body.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -226,6 +211,7 @@ pub struct RandomRange {
 }
 
 /// Script and the image that runs it. Exactly one of `script`, `scriptFrom` and `path` is set.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Script {
@@ -233,14 +219,11 @@ pub struct Script {
     #[schemars(length(min = 1, max = 1024))]
     pub image: String,
     /// Source code of the script. The operator evaluates no expressions in it; pass values in `env`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 131_072))]
     pub script: Option<String>,
     /// ConfigMap or Secret with the script. Its other keys are files in the same directory, which the script can import.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script_from: Option<ValueSource>,
     /// Path of the script in the image.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub path: Option<String>,
     /// Further arguments for the program.
@@ -263,6 +246,7 @@ pub struct K6Load {
 }
 
 /// Script for Locust.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LocustLoad {
@@ -273,11 +257,9 @@ pub struct LocustLoad {
     #[schemars(range(min = 1, max = 1_000_000))]
     pub users: u32,
     /// Number of users that start per second. Defaults to `users`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub spawn_rate: Option<u32>,
     /// URL to which the paths of the script are relative. Defaults to the `host` in the script.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2048))]
     pub host: Option<String>,
 }

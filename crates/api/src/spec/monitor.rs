@@ -19,7 +19,21 @@ pub const MAX_RULES: u32 = 8;
 pub const MAX_USAGE_MONITORS: usize = 4;
 
 /// Severity of an alert.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::IntoStaticStr,
+)]
 pub enum Severity {
     /// No action is needed.
     Info,
@@ -35,12 +49,8 @@ impl Severity {
     pub const ALL: [Self; 3] = [Self::Info, Self::Warning, Self::Critical];
 
     /// Returns the name of the severity in statuses, records and metrics.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Info => "Info",
-            Self::Warning => "Warning",
-            Self::Critical => "Critical",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 
@@ -85,6 +95,7 @@ pub struct AlertRule {
 }
 
 /// Selection of objects of one kind.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ResourceMonitor {
@@ -95,11 +106,9 @@ pub struct ResourceMonitor {
     #[schemars(length(min = 1, max = 63))]
     pub kind: String,
     /// Name of a single object. If unset, `selector` applies.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub name: Option<String>,
     /// Namespace of the objects. Defaults to the namespace of the run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub namespace: Option<String>,
     /// Label selector for the objects. Defaults to all objects of the kind.
@@ -163,16 +172,15 @@ pub struct PromqlMonitor {
 }
 
 /// Monitor for the response to an HTTP request. Its default alert is `Unavailable`.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = ("has(self.url) != has(self.service)", "exactly one of url and service is required"))]
 pub struct HttpMonitor {
     /// URL to which the operator sends a GET request. The host name of a Service must include its namespace, as in `http://shop.shop.svc`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2048))]
     pub url: Option<String>,
     /// Service to which the API server of the monitor's `cluster` forwards a GET request.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<HttpService>,
     /// HTTP headers of the request.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -180,12 +188,12 @@ pub struct HttpMonitor {
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub headers: Vec<Header>,
     /// PEM certificates of the certificate authorities that are trusted in addition to the public ones.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 65536))]
     pub ca_bundle: Option<String>,
 }
 
 /// Check that runs alongside the steps, from the start to the end of the run.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
@@ -201,34 +209,26 @@ pub struct Monitor {
     #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
     /// Role or cluster that is monitored. Only for `resource`, `podHealth`, `podUsage` and `http.service`. Defaults to the operator's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40))]
     pub cluster: Option<String>,
     /// Interval between two samples, at least 1s. Defaults to 15s.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("duration(self.replace('d', 'h')) >= duration('1s')", "must be at least 1s"))]
     pub interval: Option<Duration>,
     /// Objects to monitor. Conditions read each object as `object`, which is null if an object with a `name` doesn't exist.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resource: Option<ResourceMonitor>,
     /// Pods whose health is monitored. If `alerts` is unset, the alerts `OOMKilled`, `CrashLoop`, `Restarted` and, after 1m, `NotReady` can
     /// fire.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod_health: Option<PodHealthMonitor>,
     /// Pods whose CPU, memory and disk usage is monitored, without Prometheus.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod_usage: Option<PodUsageMonitor>,
     /// Prometheus query whose result is monitored.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promql: Option<PromqlMonitor>,
     /// HTTP request whose response is monitored. If `alerts` is unset, the alert `Unavailable` fires if there is no response, or if its
     /// status is 400 or higher.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<HttpMonitor>,
     /// CEL expression for the sample, which must be a number or a boolean. The default depends on the source: 1 for each object, the number
     /// of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`), the value of a time series, or the response time in
     /// milliseconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub value: Option<String>,
     /// Alert rules. If unset, `podHealth` and `http` have default rules.

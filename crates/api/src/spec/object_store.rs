@@ -10,6 +10,7 @@ use crate::Duration;
 pub const DEFAULT_MAX_PENDING_RECORDS: u32 = 20;
 
 /// Location and credentials of an object store.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
@@ -26,7 +27,6 @@ pub struct ObjectStore {
     pub url: String,
     /// URL of the server, for stores that are compatible with S3 or Azure. Requires `secretName`. Defaults to the public endpoint of the
     /// cloud.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512), regex(pattern = "^https?://"))]
     pub endpoint: Option<String>,
     /// Region of an S3 bucket. Requires `secretName`. Defaults to `us-east-1`.
@@ -35,37 +35,31 @@ pub struct ObjectStore {
     pub region: Option<String>,
     /// Name of a Secret with the credentials, in the namespace of the run. The run's service account needs permission to read it. If unset,
     /// the operator uses its own cloud identity, if the administrator allows this for the URL.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub secret_name: Option<String>,
     /// Maximum number of records to keep in ConfigMaps while the store is unavailable, from 0 to 200. When it is reached, the run pauses.
     /// Defaults to 20.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 200))]
     pub max_pending_records: Option<u32>,
     /// Maximum total size of the logs and artifacts of a run attempt in bytes. If they are larger after a cycle, the files of the oldest
     /// successful cycles are deleted first. Records are always kept. If unset, all files are kept.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9_007_199_254_740_991u64))]
     pub max_bytes_per_run: Option<u64>,
     /// Limits for the results of finished runs in the namespace that use the same URL. If unset, all results are kept.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<ArchiveRetention>,
 }
 
 /// Limits for the results in an object store. When a run finishes, older results that exceed them are deleted.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ArchiveRetention {
     /// Maximum time since the end of a run. Older results are deleted.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_age: Option<Duration>,
     /// Maximum number of run attempts whose results are kept. The oldest ones are deleted first.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 100_000))]
     pub max_runs: Option<u32>,
     /// Maximum total size of the results in bytes. The oldest ones are deleted first.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 9_007_199_254_740_991u64))]
     pub max_bytes: Option<u64>,
 }

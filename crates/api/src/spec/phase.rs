@@ -18,6 +18,7 @@ pub(crate) fn exactly_one(what: &str, kinds: &[&str], more: &[&str]) -> Rule {
 }
 
 /// Policy for repeating a failed step or phase.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Retry {
@@ -25,11 +26,9 @@ pub struct Retry {
     #[schemars(range(min = 1, max = 100))]
     pub limit: u32,
     /// Delay before the first retry. It doubles with each further retry, up to 5m. Defaults to 1s.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backoff: Option<Duration>,
     /// CEL condition on `failure`, which has `reason`, `message`, `transient`, `exitCode` and `class`. A retry starts only if it is true.
     /// If unset, each failure is retried.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub when: Option<String>,
 }
@@ -63,6 +62,7 @@ pub struct ParallelStep {
 pub const MAX_ITEMS: u32 = 64;
 
 /// Items for which a step runs, one after the other. Exactly one field is set.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 pub struct ForEach {
     /// List of items. Each can contain parameters, as in `${params.NAME}`.
@@ -70,17 +70,16 @@ pub struct ForEach {
     #[schemars(length(max = MAX_ITEMS), inner(length(max = 1024)))]
     pub items: Vec<String>,
     /// Name of a parameter that contains the items, separated by commas. If it is empty, the step doesn't run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub parameter: Option<String>,
     /// Name of an earlier `list` step. The items are the names of the listed objects. The steps for these items are called `STEP/1`, `STEP/2`
     /// and so on.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 40))]
     pub step: Option<String>,
 }
 
 /// Step of a phase.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = exactly_one("a step", Action::KINDS, &[PARALLEL]))]
@@ -99,15 +98,12 @@ pub struct Step {
     /// CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object
     /// exists and, for a Job, a pod is ready. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe
     /// of its first container instead. `pendingTimeout` limits the wait.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub ready_condition: Option<String>,
     /// Items for which the step runs, one after the other. Its expressions read the item as `item`. The steps for the items are called
     /// `STEP/ITEM`, or `STEP/1`, `STEP/2` and so on if an item can't be a name. Not for parallel groups.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub for_each: Option<ForEach>,
     /// Whether a failed step of a parallel group stops the others. Defaults to `true`. If `false`, the others finish before the phase fails.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fail_fast: Option<bool>,
     /// Steps that start together, up to 16. The next step starts after all of them have finished.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -120,6 +116,7 @@ pub struct Step {
 }
 
 /// Phase of a cycle. Its steps run in order.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Phase {
@@ -127,7 +124,6 @@ pub struct Phase {
     #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
     /// CEL condition under which the phase runs. If it is false when the phase would start, all of its steps are skipped.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub when: Option<String>,
     /// Whether the phase runs at the end of each cycle, even if an earlier phase failed, the cycle timed out or the run was aborted. A failed
@@ -135,11 +131,9 @@ pub struct Phase {
     #[serde(default, skip_serializing_if = "is_false")]
     pub finally: bool,
     /// Maximum duration of an attempt of the phase, including retries of its steps. If unset, only the timeout of the cycle applies.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub timeout: Option<Duration>,
     /// Policy for repeating the phase if one of its steps fails. Without it, the cycle fails.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry: Option<Box<Retry>>,
     /// Steps of the phase, which run in order.
     #[schemars(length(min = 1, max = 32))]

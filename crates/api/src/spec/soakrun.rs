@@ -24,16 +24,15 @@ use crate::{
 };
 
 /// Conditions under which failed cycles end the run early.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FailurePolicy {
     /// Maximum number of failed cycles. The run fails when more cycles have failed. Unlimited by default.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 1_000_000))]
     pub max_failures: Option<u32>,
     /// Maximum number of consecutive failed cycles. The run fails when more cycles have failed in a row. If unset, the run fails early only
     /// if all of its cycles, at least 3 over at least 5m, failed with the same infrastructure error, such as an image that can't be pulled.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 1_000_000))]
     pub max_consecutive_failures: Option<u32>,
     /// Whether the run fails after its first failed cycle.
@@ -73,6 +72,7 @@ pub struct TemplateRef {
 }
 
 /// Failure injection that runs alongside the steps of a phase. The fault is reverted when the phase ends, or earlier.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RunInjection {
@@ -80,18 +80,15 @@ pub struct RunInjection {
     #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
     /// CEL condition under which the fault is injected. It is evaluated when the fault would be injected.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub when: Option<String>,
     /// Name of the phase during which the fault is injected.
     #[schemars(length(min = 1, max = 40))]
     pub phase: String,
     /// Delay between the start of the phase and the injection. Defaults to 0s.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub initial_delay: Option<Duration>,
     /// Number of cycles between injections. With 3, the fault is injected in cycles 3, 6, 9 and so on. Defaults to 1, which means every
     /// cycle. To require the recovery from the fault, use an `inject` step with `when: cycle.number % 3 == 0` instead.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub cycle_interval: Option<u32>,
     /// Probability of the injection in each cycle that `cycleInterval` selects, as a decimal from `"0"` to `"1"`. Defaults to `"1"`. The
@@ -100,7 +97,6 @@ pub struct RunInjection {
     #[schemars(length(max = 12), regex(pattern = r"^(0(\.[0-9]+)?|1(\.0+)?)$"))]
     pub probability: Option<String>,
     /// Role or cluster on which the fault is injected. Defaults to the operator's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40))]
     pub cluster: Option<String>,
     /// Spec of the `FailureInjection`, with the same rules as in an `inject` step.
@@ -156,6 +152,7 @@ pub enum SuspendedTimePolicy {
 }
 
 /// Specification of a run.
+#[serde_with::skip_serializing_none]
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[kube(
     group = "soak.dev",
@@ -214,39 +211,30 @@ pub struct SoakRunSpec {
     #[schemars(length(min = 1, max = 253), regex(pattern = "^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$"))]
     pub service_account_name: String,
     /// Template that provides all fields that are not set here. `parameters` then sets the parameters of the template.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub template_ref: Option<TemplateRef>,
     /// Number of cycles to run, up to 1,000,000. `cycles` or `duration` is required. If both are set, the run ends when the first limit is
     /// reached.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub cycles: Option<u32>,
     /// Time after the start of the run from which no new cycle starts. A running cycle can finish.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub duration: Option<Duration>,
     /// Maximum duration of the run without its cleanup. In a longer run, the current cycle is stopped, and the run fails. Unlimited by default.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub active_deadline: Option<Duration>,
     /// Delay between two cycles. Defaults to 0s.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cooldown: Option<Duration>,
     /// Maximum duration of a cycle. A longer cycle fails. Defaults to 24h, plus the durations of its `load` steps.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub cycle_timeout: Option<Duration>,
     /// Maximum duration of the setup. Defaults to 30m, plus the durations of its `load` steps.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub setup_timeout: Option<Duration>,
     /// Maximum duration of the cleanup, and of the `finally` phases of a cycle. It doesn't count towards other limits. Defaults to 10m.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub cleanup_timeout: Option<Duration>,
     /// Time for which the run is suspended after a failed cycle, so that you can inspect the pods and objects of the cycle. Faults are reverted
     /// first. Then the run continues, unless `failurePolicy` ends it. If unset, the pods and objects are deleted at once.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub hold_on_failure: Option<Duration>,
     /// Conditions under which failed cycles end the run early.
@@ -270,7 +258,6 @@ pub struct SoakRunSpec {
     #[serde(default, skip_serializing_if = "RoleSwapPolicy::is_never")]
     pub role_swap_policy: RoleSwapPolicy,
     /// Mutex that the run must hold to start. Only one run at a time can hold it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutex: Option<MutexSpec>,
     /// Parameters that expressions read as `params.NAME`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -307,7 +294,6 @@ pub struct SoakRunSpec {
     #[schemars(length(max = 16))]
     pub snapshots: Vec<ResourceMonitor>,
     /// Seed for random choices. Runs with the same seed make the same choices. Defaults to a value derived from the run's UID.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 9_007_199_254_740_991u64))]
     pub seed: Option<u64>,
     /// Steps to run at the end of the run, even if it failed, was aborted or is being deleted. A failed step doesn't prevent the next ones.
@@ -322,13 +308,11 @@ pub struct SoakRunSpec {
     #[serde(default)]
     pub results: Results,
     /// Server that is notified about failures, recoveries, alerts, faults that can't be reverted, and the verdict.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notifications: Option<Notifications>,
     /// Whether to suspend the run. Running steps finish or reach their timeout, but no new steps start. Loads stop until the run resumes.
     #[serde(default, skip_serializing_if = "is_false")]
     pub suspend: bool,
     /// Any string of up to 63 characters. Changing it continues a run that `holdOnFailure` has suspended, as `kubectl soak resume` does.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub resume_token: Option<String>,
     /// Policy for suspended time: it counts towards `duration` and `activeDeadline` (`Include`, the default), or it doesn't (`Exclude`).
@@ -341,11 +325,9 @@ pub struct SoakRunSpec {
     #[serde(default, skip_serializing_if = "is_false")]
     pub dry_run: bool,
     /// Any string of up to 63 characters. Changing it starts a new run attempt with the current spec. If the run is active, it is aborted first.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub rerun_token: Option<String>,
     /// Time between the end of the run and its deletion. Its ConfigMaps are deleted too. If unset, or if a fault remains, the run is
     /// kept. A run of a schedule is also kept if it has succeeded in a comparison with a baseline, or has the reason `NoBaseline`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_after_finished: Option<Duration>,
 }

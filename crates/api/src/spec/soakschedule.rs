@@ -55,6 +55,7 @@ pub struct RunTemplate {
 }
 
 /// Specification of a schedule.
+#[serde_with::skip_serializing_none]
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[kube(
     group = "soak.dev",
@@ -94,7 +95,6 @@ pub struct SoakScheduleSpec {
     ))]
     pub schedule: String,
     /// IANA time zone of the schedule, such as `Europe/Berlin`. Defaults to `Etc/UTC`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub time_zone: Option<String>,
     /// Name of the service account whose permissions are used to create, abort and delete runs, in the namespace of the schedule. It needs
@@ -107,7 +107,6 @@ pub struct SoakScheduleSpec {
     pub concurrency_policy: ConcurrencyPolicy,
     /// Maximum delay of a run after its scheduled time, at least 10s. Later, the run is skipped. Defaults to the next scheduled time. If
     /// several scheduled times were missed, only the latest run is created.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("duration(self.replace('d', 'h')) >= duration('10s')", "must be at least 10s"))]
     pub starting_deadline: Option<Duration>,
     /// Whether to suspend the schedule. Active runs continue, but no new runs are created.
@@ -170,6 +169,7 @@ pub struct FinishedRun {
 }
 
 /// Status of a schedule.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SoakScheduleStatus {
@@ -187,24 +187,18 @@ pub struct SoakScheduleStatus {
     /// Number of active runs.
     pub active_count: u32,
     /// Run that the operator is about to create.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub pending_run: Option<PendingRun>,
     /// Scheduled time of the latest run.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub last_schedule_time: Option<DateTime<Utc>>,
     /// Time at which the latest successful run finished.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub last_successful_time: Option<DateTime<Utc>>,
     /// Next scheduled time, or the earliest one that is due and has no run yet. Unset while the schedule is suspended or invalid.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub next_schedule_time: Option<DateTime<Utc>>,
     /// Run that finished last.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub last_run: Option<FinishedRun>,
     /// Number of consecutive runs that did not succeed. Runs that the policy `Replace` aborted don't count.
     pub consecutive_failures: u32,
     /// Time up to which all scheduled times are processed. Their runs were created or skipped.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub last_processed_time: Option<DateTime<Utc>>,
     /// Schedule and time zone to which `lastProcessedTime` refers.
     #[serde(skip_serializing_if = "String::is_empty")]

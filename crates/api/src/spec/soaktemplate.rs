@@ -25,6 +25,7 @@ pub enum ParameterType {
 }
 
 /// Parameter that runs can set.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TemplateParameter {
@@ -32,14 +33,12 @@ pub struct TemplateParameter {
     #[schemars(length(min = 1, max = 63), regex(pattern = "^[A-Za-z_][A-Za-z0-9_]*$"))]
     pub name: String,
     /// Description of the parameter for users of the template.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub description: Option<String>,
     /// Type of the value: `String` (default), `Integer`, `Number`, `Boolean` or `Duration`.
     #[serde(default, rename = "type")]
     pub type_: ParameterType,
     /// Value for runs that don't set the parameter. If unset, all runs must set it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16384))]
     pub default: Option<String>,
     /// Accepted values. If unset, all values of the type are accepted.
@@ -47,15 +46,12 @@ pub struct TemplateParameter {
     #[schemars(length(max = 64))]
     pub allowed_values: Vec<String>,
     /// Minimum value, for the types `Integer`, `Number` and `Duration`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     pub minimum: Option<String>,
     /// Maximum value, for the types `Integer`, `Number` and `Duration`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     pub maximum: Option<String>,
     /// CEL condition on `value` that must be true. `value` is a number for the types `Integer` and `Number`, otherwise a string.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub rule: Option<String>,
 }

@@ -12,7 +12,21 @@ use crate::{Condition, status::condition::unobserved};
 pub const MAX_TARGETS: usize = 64;
 
 /// Phase of an injection.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Hash,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::IntoStaticStr,
+)]
 pub enum InjectionPhase {
     /// The injection waits for its start time, or searches for its targets.
     #[default]
@@ -70,17 +84,8 @@ impl InjectionPhase {
     }
 
     /// Returns the name of the phase in the status.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Pending => "Pending",
-            Self::Injecting => "Injecting",
-            Self::Injected => "Injected",
-            Self::Reverting => "Reverting",
-            Self::Recovering => "Recovering",
-            Self::Recovered => "Recovered",
-            Self::Failed => "Failed",
-            Self::Skipped => "Skipped",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 
@@ -114,19 +119,17 @@ impl ObjectRef {
 }
 
 /// Field that a fault changes. If the field has the value of the fault already, `before` and `after` are equal.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FieldChange {
     /// JSON pointer (RFC 6901) to the field.
     pub path: String,
     /// Value before the fault. Unset if the field did not exist.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Value>,
     /// Value during the fault. Unset if the fault removes the field.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Value>,
     /// Number of other list items in which this field had the value of the fault before the injection. Unset for zero.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub similar_items: Option<std::num::NonZeroUsize>,
 }
 
@@ -245,6 +248,7 @@ impl EntryState {
 }
 
 /// Target of a fault, with the data that is needed to revert the fault.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct JournalEntry {
@@ -257,10 +261,8 @@ pub struct JournalEntry {
     #[serde(default)]
     pub state: EntryState,
     /// Time at which the fault was first observed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub injected_at: Option<DateTime<Utc>>,
     /// Time at which the operator has verified that the fault no longer exists. For a helper on a node, time at which the helper exited.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reverted_at: Option<DateTime<Utc>>,
     /// Latest observation of the target.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -275,6 +277,7 @@ fn anything(_: &mut SchemaGenerator) -> Schema {
 }
 
 /// Status of an injection.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 // The operator always writes the whole status. Without this, the API server tracks the owner of each field, which takes a fifth of the time of a write.
@@ -306,7 +309,6 @@ pub struct FailureInjectionStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub preview: Vec<ObjectRef>,
     /// Number of objects that match `spec.target`, of which `count` or `percent` selects some.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub matched_targets: Option<u32>,
     /// Affected objects, with the data that is needed to revert the fault. The journal is stored before the fault is injected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -315,34 +317,24 @@ pub struct FailureInjectionStatus {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cluster: String,
     /// Time at which the operator first reconciled the injection.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queued_at: Option<DateTime<Utc>>,
     /// Time at which the journal was stored.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journaled_at: Option<DateTime<Utc>>,
     /// Time at which the fault was active on all targets.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub injected_at: Option<DateTime<Utc>>,
     /// Time at which the operator starts to revert the fault, unless it ends earlier.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline: Option<DateTime<Utc>>,
     /// Time at which the operator started to revert the fault.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revert_started_at: Option<DateTime<Utc>>,
     /// Time at which the fault was reverted on all targets.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reverted_at: Option<DateTime<Utc>>,
     /// Time at which the condition in `spec.effect` was first true.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effect_observed_at: Option<DateTime<Utc>>,
     /// Time at which the system had recovered.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovered_at: Option<DateTime<Utc>>,
     /// Time at which the injection finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<DateTime<Utc>>,
     /// Time between the start of the fault and the recovery, in seconds. Unset if the injection ended early.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_to_recover_seconds: Option<f64>,
     /// Time between the start of the fault and the recovery, such as `3.2s`.
     #[serde(default, skip_serializing_if = "String::is_empty")]

@@ -46,6 +46,7 @@ pub enum CheckpointError {
 }
 
 /// Status of a run.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 // The operator always writes the whole status. Without this, the API server tracks the owner of each field, which takes a fifth of the time of a write.
@@ -71,13 +72,10 @@ struct StoredStatus {
     #[serde(default)]
     attempt: u32,
     /// Value of `spec.rerunToken` when the run attempt started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     rerun_token: Option<String>,
     /// Time at which the run attempt started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     started_at: Option<DateTime<Utc>>,
     /// Time at which the run attempt finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     finished_at: Option<DateTime<Utc>>,
     /// Number of completed cycles and of all cycles, such as `12/20`.
     #[serde(default)]
@@ -89,7 +87,6 @@ struct StoredStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     running_steps: Vec<RunningStep>,
     /// Time at which the next cycle starts.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     next_cycle_at: Option<DateTime<Utc>>,
     /// Number of cycles by outcome.
     #[serde(default)]
@@ -114,7 +111,6 @@ struct StoredStatus {
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     clusters: Vec<ClusterHealth>,
     /// Alerts of monitors.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     alerts: Option<FiringAlerts>,
     /// Loads that have started. They are updated every five seconds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -129,6 +125,7 @@ struct StoredStatus {
 }
 
 /// A step that is running.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct RunningStep {
@@ -137,10 +134,8 @@ struct RunningStep {
     /// Number of the step attempt.
     attempt: u32,
     /// Time at which the step attempt started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     started_at: Option<DateTime<Utc>>,
     /// Name of the pod that executes the step.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pod: Option<String>,
     /// Latest observation of the step, such as a condition that is not met yet.
     #[serde(default, skip_serializing_if = "String::is_empty")]

@@ -94,8 +94,7 @@ impl InjectionMachine<'_> {
         if self.status.phase.is_final() || (self.is_deleting() && has_no_journal) {
             return self.advance_finished(has_finalizer);
         }
-        let may_be_late = soak_api::test_switches::is_disabled("finalizer-first");
-        if !has_finalizer && has_no_journal && !may_be_late {
+        if !has_finalizer && has_no_journal {
             return self.effects.push(InjectionEffect::AddFinalizer);
         }
         self.status.queued_at.get_or_insert(self.now);
@@ -121,7 +120,7 @@ impl InjectionMachine<'_> {
         if self.status.phase.is_final() {
             self.status.finished_at.get_or_insert(self.now);
             self.advance_finished(has_finalizer);
-        } else if !has_finalizer && !self.is_deleting() && !may_be_late {
+        } else if !has_finalizer && !self.is_deleting() {
             // A client has removed the finalizer, for example with `kubectl replace`.
             self.effects.push(InjectionEffect::AddFinalizer);
         }

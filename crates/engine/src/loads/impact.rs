@@ -3,9 +3,8 @@
 use super::ticks::RECENT;
 use soak_analysis::load::{Point, Tally};
 use soak_api::{
-    checkpoint::{FaultWindow, LoadStatus, MAX_FAULT_WINDOWS, OutputValue, RunState, StepStatus},
+    checkpoint::{FaultWindow, LoadStatus, MAX_FAULT_WINDOWS, RunState, StepStatus},
     records::FaultImpact,
-    spec::step::Action,
 };
 use soak_plan::Plan;
 
@@ -24,7 +23,7 @@ pub(super) fn find_faults(plan: &Plan, status: &RunState) -> Vec<Fault> {
     let faults = steps.filter_map(|(phase, step)| {
         let from = step.started_at?.timestamp_millis();
         let until = step.finished_at.map(|at| at.timestamp_millis());
-        let is_fault = matches!(plan.step(section.section, &phase.name, &step.name)?.action, Action::Inject(_));
+        let is_fault = plan.step(section.section, &phase.name, &step.name)?.action.injection().is_some();
         is_fault.then(|| Fault { phase: phase.name.clone(), step: step.name.clone(), from, until })
     });
     faults.collect()
@@ -62,7 +61,7 @@ pub(super) fn add(load: &mut LoadStatus, faults: &[Fault], tick: &Point, failing
 /// Returns the effect of a fault, or `None` if its step has injected none.
 pub(super) fn describe(window: &FaultWindow, step: &StepStatus) -> Option<FaultImpact> {
     let FaultWindow { phase, step: name, before, during, after, failing } = window;
-    let injected_at = step.outputs.get("injectedAt").and_then(OutputValue::as_time)?.timestamp_millis();
+    let injected_at = step.fault()?.injected_at.timestamp_millis();
     // A deleted pod stops responding before its deletion is confirmed.
     let failing = failing.map_or(0, |(first, last)| last - first.min(injected_at));
     Some(FaultImpact {

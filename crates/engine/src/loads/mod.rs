@@ -179,14 +179,7 @@ fn find_demand(plan: &Plan, load: &LoadPlan, status: &RunState) -> (Option<StepK
         let phase = section.phases.last()?;
         plan.step(section.section, &phase.name, &load.name)?.load.as_ref()?;
         let step = phase.steps.iter().find(|step| step.name == load.name && step.state.is_live())?;
-        let key = StepKey {
-            run_attempt: status.attempt,
-            section: section.section,
-            cycle: section.cycle,
-            phase: phase.name.clone(),
-            step: step.name.clone(),
-            attempt: step.attempt,
-        };
+        let key = section.step_key(status.attempt, phase, step);
         Some((Some(key), if step.state == StepState::Active { send } else { Demand::Stop }))
     };
     find_step().unwrap_or((None, Demand::Stop))

@@ -35,7 +35,7 @@ use soak_api::{
     spec::{soakrun::SuspendedTimePolicy, step::DeleteAfter},
     text,
 };
-use soak_plan::{Effect, ObjectEvent, ObjectEventType, Plan, PlanError, RecordObservation, StepKey, Validation};
+use soak_plan::{Effect, ObjectEvent, ObjectEventType, Plan, PlanError, RecordObservation, Validation};
 
 /// Time that a run waits for missing permissions, service accounts and custom resource definitions. After it, the run fails.
 const VALIDATION_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
@@ -562,19 +562,9 @@ fn finish(phase: RunPhase, status: &mut RunState, context: &mut Context<'_>) {
 
 /// Drops effects of steps and workers that have finished later in the same decision.
 fn drop_outdated_effects(status: &RunState, context: &mut Context<'_>) {
-    let is_live = |key: &StepKey| {
-        status.current_section.as_ref().is_some_and(|section| {
-            (section.section, section.cycle) == (key.section, key.cycle)
-                && section
-                    .phases
-                    .iter()
-                    .filter(|phase| phase.name == key.phase)
-                    .flat_map(|phase| &phase.steps)
-                    .any(|step| step.name == key.step && step.attempt == key.attempt && step.state.is_live())
-        })
-    };
+    let live = status.live_steps();
     context.effects.retain(|effect| match effect {
-        Effect::StartStep(key) | Effect::ObserveStep(key) | Effect::StopStep(key) => is_live(key),
+        Effect::StartStep(key) | Effect::ObserveStep(key) | Effect::StopStep(key) => live.contains(key),
         Effect::RunWorker(number) | Effect::StopWorker(number) => status.workers().any(|it| it.number == *number),
         _ => true,
     });

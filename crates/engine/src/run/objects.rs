@@ -11,7 +11,7 @@ use soak_api::{
         TrackedObject,
     },
     names::{event, reason},
-    spec::step::{Action, CreatedObject, DeleteAfter},
+    spec::step::{CreatedObject, DeleteAfter},
     text,
 };
 use soak_expr::{Scope, render_json};
@@ -221,8 +221,8 @@ pub(crate) fn mark_deleted(
     tracked: &mut [TrackedObject],
     context: &Context<'_>,
 ) {
-    let Action::Delete(delete) = &input.plan.action else { return };
-    let Ok(reference) = render_json(&json!(delete.object_ref), &input.scope) else { return };
+    let Some(deleted) = input.plan.action.deleted_object() else { return };
+    let Ok(reference) = render_json(&json!(deleted), &input.scope) else { return };
     let namespace = reference["namespace"].as_str().or(context.run.metadata.namespace.as_deref());
     for object in tracked {
         object.deleted_by_step |= reference["apiVersion"] == object.api_version

@@ -12,7 +12,7 @@ use crate::{Context, monitor, time::outages, verdict::faults};
 use soak_api::{
     checkpoint::{Failure, Outcome, PhaseStatus, StepState, StepStatus, TrackedObject},
     names::reason,
-    spec::step::Action,
+    spec::step::{Runner, StopBehavior},
 };
 use soak_expr::{ExprError, Scope};
 use soak_plan::{
@@ -270,7 +270,7 @@ fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, 
     let Some(finished_at) = phase.steps.iter().filter_map(|step| step.finished_at).max() else { return false };
     let mut active = plan.steps.iter().zip(&phase.steps).filter(|(_, step)| step.state == StepState::Active);
     active.any(|(step_plan, step)| {
-        let key = attempt_key(plan, step, section);
+        let (key, behavior) = (attempt_key(plan, step, section), step_plan.action.behavior());
         let is_unknown = !step_plan.action.is_internal()
             && step.running_at.is_some()
             && matches!(
@@ -278,7 +278,7 @@ fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, 
                 Some(StepObservation::Unknown | StepObservation::Searching)
             );
         // A stopped pod or injection still reports its result. For other steps, their timeout limits the wait.
-        if !matches!(step_plan.action, Action::Pod(_) | Action::Inject(_)) {
+        if behavior.runner != Runner::Pod && behavior.stop != StopBehavior::Revert {
             let awaits_cluster = step.cluster.as_deref().is_some_and(|name| {
                 step::describe_unreachable_cluster(step, context).is_some()
                     || clusters::may_be_behind(name, finished_at, context)
@@ -320,7 +320,7 @@ fn is_due(
 /// Returns whether the `when` conditions of a step are true. Otherwise, the step is skipped. They are not evaluated again for a retry.
 fn is_wanted(step_plan: &StepPlan, status: &mut StepStatus, scope: &Scope, context: &Context<'_>) -> bool {
     // The cleanup and phases with `finally` also run after the deletion of the run, but must not cause further faults (S10).
-    if context.is_deleting() && matches!(step_plan.action, Action::Inject(_)) {
+    if context.is_deleting() && step_plan.action.injection().is_some() {
         step::skip(status);
         return false;
     }

@@ -7,9 +7,12 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::{clusters, objects, phase::explain};
 use crate::{Context, backoff, injection::USUAL_INJECT_TIME};
 use soak_api::{
-    checkpoint::{Failure, MAX_TRACKED_OBJECTS, OutputValue, PreviousAttempt, StepState, StepStatus, TrackedObject},
+    checkpoint::{
+        Failure, MAX_OUTPUT_BYTES, MAX_TRACKED_OBJECTS, OutputValue, PreviousAttempt, StepState, StepStatus,
+        TrackedObject,
+    },
     names::reason,
-    spec::step::{Action, StartBehavior},
+    spec::step::{Awaits, Behavior, InjectStep, Runner, StartBehavior, StopBehavior},
     text,
 };
 use soak_expr::Scope;
@@ -23,8 +26,6 @@ use soak_plan::{
 const MAX_LOST_ATTEMPTS: u32 = 10;
 /// Maximum number of previous attempts in the status.
 const MAX_PREVIOUS_ATTEMPTS: usize = 5;
-/// Maximum size of the outputs of a step as JSON. A container can't return more either.
-const MAX_OUTPUT_BYTES: usize = 4_096;
 /// Maximum size of all outputs of a section as JSON. The status holds them until the section's record is stored.
 const MAX_SECTION_OUTPUT_BYTES: usize = 128 * 1_024;
 /// Time that an attempt has to stop. After it, the step fails.
@@ -224,10 +225,10 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
     }
     let plan = input.plan;
     let key = StepKey { attempt: step.attempt, ..input.key.clone() };
-    if let Action::Sleep(sleep) = &plan.action {
+    if let Some(pause) = plan.action.pause() {
         step.ready |= plan.background;
         let started = step.started_at.unwrap_or(context.now);
-        if step.state == StepState::Stopping || context.has_reached(started + sleep.duration.as_chrono()) {
+        if step.state == StepState::Stopping || context.has_reached(started + pause.as_chrono()) {
             finish_attempt(input, step, StepResult::succeeded(), context);
         }
         return;
@@ -252,12 +253,12 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
             }
             return;
         }
-        StepObservation::ResultUnknown if plan.action.start_behavior() == StartBehavior::AtMostOnce => {
+        StepObservation::ResultUnknown if plan.action.behavior().start == StartBehavior::AtMostOnce => {
             return fail_with_unknown_result(input, step, context);
         }
         // Another operator may already be waiting for this attempt's pod, so the number of the attempt is not used again.
         StepObservation::NotStarted
-            if step.state == StepState::Active && plan.action.start_behavior() == StartBehavior::StartsWorkload =>
+            if step.state == StepState::Active && plan.action.behavior().start == StartBehavior::StartsWorkload =>
         {
             step.state = StepState::Waiting;
             return;
@@ -265,7 +266,7 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
         StepObservation::Rejected { reason, message } if step.state == StepState::Active => {
             return wait_for_acceptance(plan, step, reason, message, context);
         }
-        _ if plan.action.start_behavior() == StartBehavior::ReadOnly && needs_new_cluster(step, context) => {
+        _ if plan.action.behavior().start == StartBehavior::ReadOnly && needs_new_cluster(step, context) => {
             return handle_absent(input, step, context);
         }
         StepObservation::RequestFailed { message } => {
@@ -284,13 +285,13 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
         }
         StepObservation::Running { since, message } | StepObservation::NotReady { since, message } => {
             // A running `apply` step has not changed its object yet.
-            let is_ready = !is_unready && !matches!(plan.action, Action::Apply(_));
+            let is_ready = !is_unready && plan.action.behavior().awaits != Awaits::Precondition;
             step.ready |= plan.background && is_ready && step.state == StepState::Active;
             // Without a time, the step may only be waiting for the API server.
             step.has_started |= since.is_some();
             // A step whose fault can't be reverted gets no result, but its record must show the fault.
-            if let (Action::Inject(_), Some(injected_at)) = (&plan.action, since) {
-                step.outputs.insert("injectedAt".into(), OutputValue::Text(injected_at.to_rfc3339()));
+            if let Some(injected_at) = plan.action.injection().and(*since) {
+                step.outputs.insert(InjectStep::INJECTED_AT.into(), OutputValue::Text(injected_at.to_rfc3339()));
             }
             // The clock of the node can be wrong, but nothing ran before the attempt started.
             let earliest = step.started_at.map_or(context.now, |started| started.min(context.now));
@@ -299,7 +300,7 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
                 step.running_at.get_or_insert(since);
             }
             step.blocked_at = None;
-            if matches!(plan.action, Action::Pod(_)) && step.pod.is_none() {
+            if plan.action.behavior().runner == Runner::Pod && step.pod.is_none() {
                 let metadata = &context.run.metadata;
                 let [name, uid] = [&metadata.name, &metadata.uid].map(|it| it.as_deref().unwrap_or_default());
                 step.pod = Some(attempt_name(name, uid, &key));
@@ -389,7 +390,7 @@ pub(crate) fn stop(input: &StepInput<'_>, step: &mut StepStatus, context: &mut C
             step.stop_requested_at = Some(context.now);
             if input.plan.load.is_some() {
                 // The load stops its workers when it sees this state.
-            } else if input.plan.action.start_behavior() == StartBehavior::StartsWorkload {
+            } else if input.plan.action.behavior().start == StartBehavior::StartsWorkload {
                 context.request(Effect::StopStep(StepKey { attempt: step.attempt, ..input.key.clone() }));
             } else {
                 finish_stopping(input, step, context);
@@ -415,7 +416,7 @@ fn finish_unstarted(input: &StepInput<'_>, step: &mut StepStatus, context: &Cont
         .or(failing_since)
         .or(awaits_monitor_since)
         .is_some_and(|since| since + USUAL_INJECT_TIME <= context.now);
-    if is_blocked && input.cause.is_none() && matches!(input.plan.action, Action::Inject(_)) {
+    if is_blocked && input.cause.is_none() && input.plan.action.injection().is_some() {
         let message = format!("the fault was not injected before the phase ended{}", describe_last_status(step));
         fail(step, reason::INJECTION_FAILED, &message, context.now);
         count_failure(input.plan, step, context);
@@ -456,7 +457,7 @@ fn finish_stopped(input: &StepInput<'_>, step: &mut StepStatus, context: &Contex
         return;
     }
     // Background pods and objects run until they are stopped. A step that waits for a condition has failed if it was stopped.
-    if plan.action.start_behavior() == StartBehavior::StartsWorkload || matches!(plan.action, Action::Sleep(_)) {
+    if plan.action.behavior().stop != StopBehavior::Abandon {
         return succeed(step, context.now);
     }
     let detail = describe_last_status(step);
@@ -482,14 +483,15 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
         return context.wake(until);
     }
     let plan = input.plan;
+    let Behavior { runner, stop: stop_behavior, .. } = plan.action.behavior();
     let started = step.started_at.unwrap_or(context.now);
-    let (limit, from, problem) = match (&plan.action, step.running_at) {
+    let (limit, from, problem) = match (runner, step.running_at) {
         _ if awaits_readiness => (plan.pending_timeout, step.blocked_at.unwrap_or(started), "was not ready"),
-        (Action::Pod(_), None) => (plan.pending_timeout, step.blocked_at.unwrap_or(started), "was not running"),
-        (Action::Pod(_), Some(running)) => (plan.timeout, running, "had not finished"),
+        (Runner::Pod, None) => (plan.pending_timeout, step.blocked_at.unwrap_or(started), "was not running"),
+        (Runner::Pod, Some(running)) => (plan.timeout, running, "had not finished"),
         (_, _) => (plan.timeout, started, "had not finished"),
     };
-    let has_node_clock = matches!(plan.action, Action::Pod(_)) && step.running_at.is_some() && !awaits_readiness;
+    let has_node_clock = runner == Runner::Pod && step.running_at.is_some() && !awaits_readiness;
     let tolerance = if has_node_clock { NODE_CLOCK_TOLERANCE } else { TimeDelta::zero() };
     let deadline = from + limit.as_chrono() + tolerance;
     if !context.has_reached(deadline) || delays_timeout(step, deadline, context) {
@@ -499,7 +501,7 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
     let detail = unreachable.as_ref().map_or_else(|| describe_last_status(step), |problem| format!("; {problem}"));
     let message = format!("{problem} after {limit}{detail}");
     // An HTTP server that doesn't respond in time is a failure of the system, not of its environment.
-    let is_pending = step.running_at.is_none() && !matches!(plan.action, Action::Http(_));
+    let is_pending = step.running_at.is_none() && runner != Runner::Server;
     step.transient = Some(is_pending || unreachable.is_some());
     if unreachable.is_some() {
         step.reason = reason::CLUSTER_UNREACHABLE.into();
@@ -508,8 +510,7 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
         step.reason = reason::TIMEOUT.into();
     }
     step.message = text::cut(&message, text::MESSAGE);
-    if matches!(plan.action, Action::Resource(_)) {
-        // To stop this step means to delete its object. `deleteAfter` keeps the object, so that users can inspect it.
+    if stop_behavior == StopBehavior::Delete {
         return retry_or_fail(input, step, context);
     }
     stop(&StepInput { plan, key: input.key.clone(), scope: input.scope.clone(), cause: None }, step, context);
@@ -532,27 +533,27 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
     let is_stopping = step.state == StepState::Stopping;
     let has_other_cause = is_stopping_after_failure(step) || is_stopping && input.cause.is_some();
     // Only the exit code shows whether a pod has succeeded.
-    if step.running_at.is_some() && matches!(input.plan.action, Action::Pod(_)) && !has_other_cause {
+    if step.running_at.is_some() && input.plan.action.behavior().runner == Runner::Pod && !has_other_cause {
         step.reason = reason::POD_DELETED.into();
         step.message = "deleted by another client while the operator was not running".into();
         step.transient = Some(true);
         return retry_or_fail(input, step, context);
     }
-    if is_stopping && !has_other_cause && !step.has_started && matches!(input.plan.action, Action::Inject(_)) {
+    if is_stopping && !has_other_cause && !step.has_started && input.plan.action.injection().is_some() {
         record_lost_attempt(step, context.now);
         return finish_unstarted(input, step, context);
     }
     if is_stopping {
         return finish_stopping(input, step, context);
     }
-    if input.plan.action.start_behavior() != StartBehavior::StartsWorkload && !needs_new_cluster(step, context) {
+    if input.plan.action.behavior().start != StartBehavior::StartsWorkload && !needs_new_cluster(step, context) {
         let unreachable = step.cluster.as_deref().and_then(|cluster| context.observations.unreachable_cluster(cluster));
         let is_unreachable = unreachable.is_some();
         if let Some(unreachable) = unreachable {
             set_message(step, reason::CLUSTER_UNREACHABLE, &unreachable.message);
         }
         let was_interrupted = context.resumed_at().zip(step.started_at).is_some_and(|(resumed, at)| at < resumed);
-        if was_interrupted && matches!(input.plan.action, Action::Http(_)) {
+        if was_interrupted && input.plan.action.behavior().runner == Runner::Server {
             // The time without an operator must not count as the response time of the server.
             step.started_at = Some(context.now);
         }
@@ -675,7 +676,7 @@ fn find_earlier_crash(
 
 /// Returns the failure of a pod or Job that ran longer than its timeout, but ended before the operator stopped it.
 fn check_overrun(plan: &StepPlan, duration: TimeDelta) -> Option<Failure> {
-    let is_late = matches!(plan.action, Action::Pod(_) | Action::Job(_)) && exceeds_timeout(plan, duration);
+    let is_late = plan.action.behavior().runner.has_node_clock() && exceeds_timeout(plan, duration);
     is_late.then(|| Failure {
         reason: reason::TIMEOUT.into(),
         message: format!("ran for {} s, longer than its timeout of {}", duration.num_seconds(), plan.timeout),
@@ -690,12 +691,12 @@ fn exceeds_timeout(plan: &StepPlan, duration: TimeDelta) -> bool {
 
 /// Returns whether the failure of a stopped step is only the result of stopping it.
 fn is_caused_by_stop(plan: &StepPlan, failure: &Failure, step: &StepStatus) -> bool {
-    let action = &plan.action;
+    let runner = plan.action.behavior().runner;
     match step.exit_code {
         // Without an exit code, the result of a pod that has run is lost.
-        None if matches!(action, Action::Pod(_)) && step.running_at.is_some() => failure.reason == reason::TIMEOUT,
+        None if runner == Runner::Pod && step.running_at.is_some() => failure.reason == reason::TIMEOUT,
         // Jobs are stopped by their deadline as well, and can have failed before.
-        None if matches!(action, Action::Job(_)) => failure.reason == reason::TIMEOUT,
+        None if runner == Runner::Pods => failure.reason == reason::TIMEOUT,
         // A stopped injection ends as aborted. The step fails if the fault was never injected, if another client ended the
         // fault, or if the fault remains.
         None => ![reason::INJECTION_FAILED, reason::TARGET_MODIFIED, reason::NOT_RECOVERED, reason::LEFT_BEHIND]

@@ -11,7 +11,7 @@ use crate::{
 use soak_api::{
     checkpoint::{PhaseStatus, SectionStatus, StepState, StepStatus},
     names::reason,
-    spec::step::Action,
+    spec::step::{Awaits, Runner},
 };
 use soak_plan::{
     StepKey, StepObservation,
@@ -98,10 +98,8 @@ impl UnfinishedStep<'_> {
 
     /// Returns whether a `wait` or `apply` step still waits for its object. The phase would then have waited even without the delay.
     fn waits_for_system(&self) -> bool {
-        matches!(
-            (&self.plan.action, self.observation),
-            (Action::Wait(_) | Action::Apply(_), StepObservation::Running { .. })
-        )
+        self.plan.action.behavior().awaits != Awaits::Work
+            && matches!(self.observation, StepObservation::Running { .. })
     }
 
     /// Returns the time at which the operator began trying to start the step, or `None` if the API server has responded.
@@ -115,7 +113,7 @@ impl UnfinishedStep<'_> {
         }
         let is_starting = match (&self.plan.action, self.observation) {
             // The response time of an HTTP server is a property of the system under test.
-            (action, _) if action.is_internal() || matches!(action, Action::Http(_)) => false,
+            (action, _) if matches!(action.behavior().runner, Runner::Engine | Runner::Server) => false,
             (
                 _,
                 StepObservation::Absent
@@ -124,7 +122,7 @@ impl UnfinishedStep<'_> {
                 | StepObservation::ResultUnknown,
             ) => true,
             // The injection exists, but its requests fail.
-            (Action::Inject(_), StepObservation::Pending { .. }) => return status.started_at,
+            (action, StepObservation::Pending { .. }) if action.injection().is_some() => return status.started_at,
             _ if step::is_outdated(status, context) => true,
             (_, observation) => matches!(observation, StepObservation::Unknown | StepObservation::Searching),
         };
@@ -151,7 +149,7 @@ impl UnfinishedStep<'_> {
 
     /// Returns whether the step started soon after an outage of the operator's API server and is slow.
     fn may_wait_for_reconnect(&self, context: &Context<'_>) -> bool {
-        let needs_controllers = !self.plan.action.is_internal() && !matches!(self.plan.action, Action::Http(_));
+        let needs_controllers = !self.plan.action.is_internal() && self.plan.action.behavior().runner != Runner::Server;
         let times = self.status.started_at.zip(context.observations.reconnected_at);
         needs_controllers
             && self.is_awaited()

@@ -4,10 +4,11 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use soak_api::{
     checkpoint::{
-        Failure, Outcome, OutputValue, PhaseStatus, RunState, SectionKind, SectionStatus, StepState, StepStatus,
+        Failure, Outcome, OutputValue, PhaseStatus, RunState, SectionKind, SectionStatus, StepFault, StepState,
+        StepStatus,
     },
     names::reason,
-    spec::step::Action,
+    spec::step::InjectStep,
 };
 use soak_plan::{
     Plan,
@@ -25,14 +26,14 @@ fn injections<'a>(
 ) -> impl Iterator<Item = &'a StepStatus> {
     phases.iter().flat_map(move |phase| {
         phase.steps.iter().filter(move |step| {
-            plan.step(section, &phase.name, &step.name).is_some_and(|it| matches!(it.action, Action::Inject(_)))
+            plan.step(section, &phase.name, &step.name).is_some_and(|it| it.action.injection().is_some())
         })
     })
 }
 
 /// Returns whether the fault of a step didn't have the effect that its spec expects.
 pub(crate) fn had_no_effect(step: &StepStatus) -> bool {
-    step.outputs.get("hadEffect") == Some(&OutputValue::Bool(false))
+    step.outputs.get(InjectStep::HAD_EFFECT) == Some(&OutputValue::Bool(false))
 }
 
 /// Returns why a cycle is inconclusive if one of its faults had no effect.
@@ -82,7 +83,7 @@ fn find_overlapping<'a>(
 ) -> Option<String> {
     let overlaps = |step: &&StepStatus| {
         // The fault counts from the start of its step, because a deleted pod stops receiving requests long before it terminates.
-        step.outputs.contains_key("injectedAt")
+        step.fault().is_some()
             && step.started_at.is_some_and(|at| at <= until)
             && step.finished_at.is_none_or(|at| at > from)
     };
@@ -98,7 +99,7 @@ pub(crate) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut RunS
         let Some(phase_plan) = plan.phases.iter().find(|it| it.name == phase.name) else { continue };
         for step in injections(plan, cycle.section, std::slice::from_ref(phase)).filter(|step| step.attempt > 0) {
             let is_tested = has_result
-                && step.outputs.contains_key("injectedAt")
+                && step.fault().is_some()
                 && !had_no_effect(step)
                 && describe_missed_steps(phase_plan, phase, step).is_none();
             let count = status.tested_faults.entry(format!("{}/{}", phase.name, step.name)).or_default();
@@ -120,9 +121,8 @@ pub(crate) fn report_missed_steps(plan: &PhasePlan, phase: &mut PhaseStatus) {
 /// Returns a message if a background fault has no confirmed overlap with a foreground step. An irreversible fault, such as a killed pod,
 /// affects all later steps.
 fn describe_missed_steps(plan: &PhasePlan, phase: &PhaseStatus, fault: &StepStatus) -> Option<&'static str> {
-    let time = |name| fault.outputs.get(name).and_then(OutputValue::as_time);
-    let (injected_at, reverted_at) = (time("injectedAt")?, time("revertedAt"));
-    let is_fault = |it: &StepPlan| it.path == fault.name && it.background && matches!(it.action, Action::Inject(_));
+    let StepFault { injected_at, reverted_at, .. } = fault.fault()?;
+    let is_fault = |it: &StepPlan| it.path == fault.name && it.background && it.action.injection().is_some();
     let index = plan.steps.iter().position(is_fault)?;
     // An `assert` step only reads the results of other steps.
     let can_overlap = |step: &StepPlan| !step.background && step.assertions.is_empty();
@@ -153,7 +153,7 @@ fn running_period(plan: &StepPlan, step: &StepStatus, phase: &PhaseStatus) -> Op
     // During an outage, a request can reach its server long after the start of the step.
     let sent_at = if phase.had_outage { step.finished_at } else { step.started_at };
     let from = if is_retried { phase.started_at } else { step.running_at.or(sent_at)? };
-    let has_whole_seconds = matches!(plan.action, Action::Pod(_) | Action::Job(_));
+    let has_whole_seconds = plan.action.behavior().runner.has_node_clock();
     Some((from, step.finished_at? + TimeDelta::seconds(has_whole_seconds.into())))
 }
 
@@ -168,11 +168,11 @@ pub(crate) struct UntestedFault {
 pub(crate) fn find_untested(plan: &Plan, status: &RunState) -> Vec<UntestedFault> {
     let mut untested = Vec::new();
     for (phase, step) in plan.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step))) {
-        let Action::Inject(inject) = &step.action else { continue };
+        let Some(injection) = step.action.injection() else { continue };
         // The fields of the template can be expressions.
         let is_optional = step.continue_on_failure
-            || inject.template.get("onNoTarget").is_some_and(|it| it != "Fail" && it != "Wait")
-            || inject.template.get("dryRun").is_some_and(|it| it != false);
+            || injection.get("onNoTarget").is_some_and(|it| it != "Fail" && it != "Wait")
+            || injection.get("dryRun").is_some_and(|it| it != false);
         let name = format!("{}/{}", phase.name, step.path);
         let is_expected = match status.tested_faults.get(&name) {
             Some(1..) => continue,

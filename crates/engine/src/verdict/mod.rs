@@ -11,6 +11,7 @@ use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
     checkpoint::{CheckResult, Outcome, RunPhase, RunState},
     names::reason,
+    records::SuccessRate,
     spec::criteria::EarlyStop,
 };
 use soak_plan::Plan;
@@ -32,6 +33,14 @@ pub struct Summary {
     pub metrics: Vec<(String, Sketch)>,
 }
 
+impl Summary {
+    /// Returns the success rate with its interval, or `None` if no cycle has succeeded or failed.
+    pub fn success(&self) -> Option<SuccessRate> {
+        let (rate, (lower, upper)) = self.success_rate.zip(self.interval)?;
+        Some(SuccessRate { rate, lower, upper, confidence: self.confidence })
+    }
+}
+
 /// Returns the statistics of a run.
 pub fn summarize(plan: &Plan, status: &RunState) -> Summary {
     let confidence = plan.criteria.confidence.unwrap_or(DEFAULT_CONFIDENCE);
@@ -49,19 +58,15 @@ pub fn summarize(plan: &Plan, status: &RunState) -> Summary {
     }
 }
 
-/// Formats the success rate for the status.
-pub(super) fn format_success_rate(plan: &Plan, status: &RunState) -> String {
+/// Updates the success rate in the status.
+pub(super) fn update_success_rate(plan: &Plan, status: &mut RunState) {
     let summary = summarize(plan, status);
-    match (summary.success_rate, summary.interval) {
-        (Some(rate), Some((low, high))) => {
-            let without = summary.without_transient.map_or_else(String::new, |(rate, low, high)| {
-                let failures = status.cycles.transient_failures;
-                format!("; {rate:.3} ({low:.3}-{high:.3}) without {failures} transient")
-            });
-            format!("{rate:.3} ({low:.3}-{high:.3}){without}")
-        }
-        _ => String::new(),
-    }
+    let without = summary.without_transient.map_or_else(String::new, |(rate, low, high)| {
+        format!("; {rate:.3} ({low:.3}-{high:.3}) without {} transient", status.cycles.transient_failures)
+    });
+    let describe = |SuccessRate { rate, lower, upper, .. }| format!("{rate:.3} ({lower:.3}-{upper:.3}){without}");
+    status.success = summary.success();
+    status.success_rate = status.success.map_or_else(String::new, describe);
 }
 
 /// Evaluates the criteria of a run. Returns the reason and the message of the verdict.

@@ -75,7 +75,7 @@ fn add_cycle(plan: &Plan, section: &SectionStatus, outcome: Outcome, status: &mu
     status.infrastructure_failures += u32::from(infrastructure_failure.is_some());
     status.failing_since = match (infrastructure_failure, status.recent_cycles.last()) {
         (Some(_), None) => Some(section.started_at),
-        (Some(failure), Some(last)) if last.reason.starts_with(&format!("{}: ", failure.reason)) => {
+        (Some(failure), Some(last)) if last.failure().is_some_and(|(reason, _)| reason == failure.reason) => {
             status.failing_since
         }
         _ => None,
@@ -99,7 +99,7 @@ fn add_cycle(plan: &Plan, section: &SectionStatus, outcome: Outcome, status: &mu
     }
     status.last_outputs = numeric_outputs(section).take(MAX_LAST_OUTPUTS).collect();
     // The intervals take too long to compute them in each decision.
-    status.success_rate = verdict::format_success_rate(plan, status);
+    verdict::update_success_rate(plan, status);
     let measurements = measure(section);
     // The status of each load has its latencies, with a higher precision.
     let is_latency = |metric: &str| metric.starts_with("loads.") && metric.ends_with(".latency");

@@ -1,4 +1,4 @@
-//! Patterns that select files.
+//! Patterns that select files. The crate `globset` would change their meaning, because its `?` matches a byte instead of a character.
 
 /// Maximum length of a pattern in bytes, after its expressions are replaced.
 const MAX_LENGTH: usize = 4_096;

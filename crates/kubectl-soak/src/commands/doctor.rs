@@ -332,7 +332,7 @@ fn diagnose_run(run: &SoakRun) -> Option<Finding> {
         return Some(Finding::with_reason(&format!("{name}, step {}", step.name), &step.reason, &step.message));
     }
     if let Some(cycle) = status.recent_cycles.last()
-        && let Some((reason, message)) = cycle.reason.split_once(": ")
+        && let Some((reason, message)) = cycle.failure()
         && START_FAILURES.contains(&reason)
     {
         return Some(Finding::with_reason(&format!("{name}, cycle {}", cycle.number), reason, message));

@@ -265,7 +265,7 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
             } else {
                 print(&crate::output::text::format_comparison(&rows))?;
             }
-            let slower = rows.iter().any(|row| report::format::change(row) == "slower");
+            let slower = rows.iter().any(report::format::is_slower);
             Ok(if exit_code && slower { ExitCode::FAILURE } else { ExitCode::SUCCESS })
         }
         ClusterCommand::Trend { runs, selector, json } => {

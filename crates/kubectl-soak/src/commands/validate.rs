@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
-use crate::{
-    input::{manifest::Manifest, schema},
-    output::advice,
+use crate::input::{manifest::Manifest, schema};
+use soak_api::{
+    FailureInjectionSpec, SoakRunSpec, SoakSchedule,
+    spec::{fault::Fault, soaktemplate::SoakTemplateSpec, step::Action},
 };
-use soak_api::{FailureInjectionSpec, SoakRunSpec, SoakSchedule, spec::soaktemplate::SoakTemplateSpec};
 use soak_limits::clock;
 use soak_plan::{Plan, PlanError, injection::InjectionPlan, run::template, schedule::CronSchedule};
 
@@ -202,7 +202,8 @@ fn permissions(object: &Value) -> Vec<(String, String)> {
     };
     let faults = if object["kind"] == "FailureInjection" { vec![("spec".into(), spec)] } else { injections(path, run) };
     let alternatives: Fields<'_> = faults.iter().flat_map(|(path, it)| items(it, path, "alternatives")).collect();
-    let describe = |(path, parent): (String, &Value), look_up: fn(&str) -> Option<String>| {
+    let describe = |(path, parent): (String, &Value), kinds: &[(&str, &'static str)]| {
+        let look_up = |field: &str| kinds.iter().find(|(kind, _)| *kind == field).map(|(_, text)| *text);
         let (text, body) = parent.as_object()?.iter().find_map(|(field, body)| Some((look_up(field)?, body)))?;
         let references = [&body["objectRef"], &body["manifest"], &parent["target"], body];
         let kind = references.into_iter().find_map(|it| it["kind"].as_str());
@@ -212,10 +213,8 @@ fn permissions(object: &Value) -> Vec<(String, String)> {
     // The run creates each of its `injections` like an `inject` step.
     let inject = json!({"inject": {}});
     let injections = items(run, path, "injections").into_iter().map(|(path, _)| (path, &inject));
-    let steps = steps(path, run).into_iter().chain(injections).filter_map(|it| describe(it, advice::step_permissions));
-    steps
-        .chain(faults.into_iter().chain(alternatives).filter_map(|it| describe(it, advice::fault_permissions)))
-        .collect()
+    let steps = steps(path, run).into_iter().chain(injections).filter_map(|it| describe(it, Action::PERMISSIONS));
+    steps.chain(faults.into_iter().chain(alternatives).filter_map(|it| describe(it, Fault::PERMISSIONS))).collect()
 }
 
 /// Checks the injections that a run creates. The operator creates them with a server-side dry run before the run starts.

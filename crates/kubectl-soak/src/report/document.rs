@@ -20,15 +20,14 @@ pub enum ReportSchema {
 }
 
 /// Estimated value with its confidence interval.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Estimate {
     /// Estimated value.
     pub value: f64,
     /// Lower end of the interval. Unset if there are too few values.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub low: Option<f64>,
     /// Upper end of the interval. Unset if there are too few values.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub high: Option<f64>,
 }
 
@@ -49,25 +48,21 @@ pub enum DriftDirection {
 }
 
 /// Drift of a metric over the run.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DriftReport {
     /// Direction of the drift.
     pub direction: DriftDirection,
     /// Change per hour, in the unit of the metric.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub per_hour: Option<Estimate>,
     /// Length of the last part of the run, in which `perHour` was measured. Unset for the whole run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hours: Option<f64>,
     /// Change over the whole run or over `hours`, as a fraction of the mean.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub growth: Option<f64>,
     /// P-value of the drift.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub p_value: Option<f64>,
     /// P-value after correction for the number of metrics.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adjusted: Option<f64>,
 }
 
@@ -145,6 +140,7 @@ pub enum ChangeVerdict {
 }
 
 /// Comparison of one metric with the baseline.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ComparisonReport {
@@ -157,28 +153,20 @@ pub struct ComparisonReport {
     /// Number of cycles with a value in the run.
     pub count_after: usize,
     /// Median of the baseline.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<f64>,
     /// Median of the run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<f64>,
     /// Mean of the baseline. Each run counts once, and so does each cycle of a run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mean_before: Option<f64>,
     /// Difference between the means in the unit of the metric.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shift: Option<Estimate>,
     /// Shift as a fraction of the mean of the baseline.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub relative: Option<f64>,
     /// Probability that a value of the run is larger than a value of the baseline (A12).
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub superiority: Option<f64>,
     /// Probability of a difference of at least this size between runs of the same version.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub p_value: Option<f64>,
     /// P-value after correction for the number of metrics.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adjusted: Option<f64>,
     /// Result of the comparison.
     pub verdict: ChangeVerdict,
@@ -202,6 +190,7 @@ pub struct BaselineReport {
 }
 
 /// Failures with the same step, reason and message. Numbers in the message can differ.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FailureGroup {
@@ -216,28 +205,22 @@ pub struct FailureGroup {
     /// Message of the latest failure.
     pub message: String,
     /// Name of the injection during whose fault or recovery the failures occurred.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub injection: Option<String>,
     /// Number of failures in the stored records.
     pub count: usize,
     /// Fraction of the cycles that failed in this way. Unset if records are missing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub share: Option<Estimate>,
     /// Numbers of the latest 50 failed cycles.
     pub cycles: Vec<u32>,
     /// Start time of the latest failed step.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<DateTime<Utc>>,
     /// Number of attempts of the latest failed step.
     pub attempts: u32,
     /// Pod of the latest failed step.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<String>,
     /// Node of the latest failed step.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     /// Exit code of the latest failed step.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
     /// Last lines of the log of the latest failed step.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -305,6 +288,7 @@ pub struct MissingFault {
 }
 
 /// Usage of one resource by a pod.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct UsageReport {
@@ -323,13 +307,10 @@ pub struct UsageReport {
     /// Mean of the latest samples.
     pub last: f64,
     /// Drift over the run. Only for `memory` and `disk`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drift: Option<DriftReport>,
     /// Limit of the pod in bytes. Only for `memory`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<f64>,
     /// Hours from the last sample until the usage reaches the limit, if it continues to grow. At most a year.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hours_to_limit: Option<f64>,
 }
 
@@ -349,6 +330,7 @@ pub struct MonitorReport {
 }
 
 /// Report on one run attempt.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
@@ -361,13 +343,10 @@ pub struct Report {
     /// Summary of the success rate in one or two sentences.
     pub summary: String,
     /// Start time of the run attempt.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<DateTime<Utc>>,
     /// End time of the run attempt.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<DateTime<Utc>>,
     /// Duration of the run attempt in seconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
     /// Number of cycles by outcome.
     pub cycles: CycleCounts,
@@ -379,7 +358,6 @@ pub struct Report {
     /// Names of records that were skipped because they were modified or can't be read.
     pub corrupt_records: Vec<String>,
     /// Fraction of the cycles that succeeded. Inconclusive cycles are not counted.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub success_rate: Option<SuccessRate>,
     /// Results of checks and coverage conditions, as in the status of the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -405,7 +383,6 @@ pub struct Report {
     /// Significant correlations of failures with the hour, the roles, injections and nodes.
     pub correlations: Vec<DependenceReport>,
     /// Comparison with the baseline.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<BaselineReport>,
     /// Latest alerts of the monitors, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -423,7 +400,6 @@ pub struct Report {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub usage: Vec<UsageReport>,
     /// Provenance of the run. Unset until the run has finished.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provenance: Option<Provenance>,
     /// Versions and parameters of the run.
     pub environment: Environment,

@@ -130,6 +130,11 @@ pub fn describe_change(row: &ComparisonReport, baseline: &str) -> Option<String>
     ))
 }
 
+/// Returns whether a duration has increased.
+pub fn is_slower(row: &ComparisonReport) -> bool {
+    row.verdict == ChangeVerdict::Higher && is_duration(row)
+}
+
 /// Returns the result of a comparison in one or two words.
 pub fn change(row: &ComparisonReport) -> &'static str {
     match (row.verdict, is_duration(row)) {

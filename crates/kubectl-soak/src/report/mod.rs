@@ -26,7 +26,7 @@ mod tests;
 use soak_analysis::{load::MAX_THRESHOLDS, success_interval};
 use soak_api::{
     checkpoint::{CycleCounts, RunPhase, RunState},
-    records::{LoadRecord, SuccessRate, SummaryRecord, Verdict},
+    records::{SuccessRate, SummaryRecord, Verdict},
     spec::{
         criteria::{MAX_CHECKS, MAX_COVERAGE},
         load::MAX_LOADS,
@@ -131,19 +131,10 @@ pub fn has_succeeded(report: &Report) -> bool {
 
 /// Returns a summary of an active run, based on its status.
 pub fn partial_summary(run: &RunRecords, status: &RunState) -> SummaryRecord {
-    let cycles = status.cycles.clone();
-    SummaryRecord {
-        run: run.run.clone(),
-        verdict: Verdict { phase: status.phase, reason: status.reason.clone(), message: status.message.clone() },
-        started_at: status.started_at,
-        finished_at: status.finished_at,
-        success_rate: calculate_rate(&cycles),
-        checks: status.check_results().to_vec(),
-        loads: status.loads.iter().map(LoadRecord::for_summary).collect(),
-        cycles,
-        environment: statistics::environment(run),
-        ..SummaryRecord::default()
-    }
+    let summary = SummaryRecord::from_status(run.run.clone(), status);
+    // The status of an older release has no figures.
+    let success_rate = summary.success_rate.or_else(|| calculate_rate(&status.cycles));
+    SummaryRecord { success_rate, environment: statistics::environment(run), ..summary }
 }
 
 fn verdict(run: &RunRecords) -> Verdict {

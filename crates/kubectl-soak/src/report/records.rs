@@ -150,5 +150,5 @@ pub(super) fn has_injection(record: &CycleRecord) -> bool {
 /// Returns whether a step injected a fault. The outputs of a step say so, unless the record is truncated.
 pub(super) fn is_injection(record: &CycleRecord, step: &StepRecord) -> bool {
     let has_lost_outputs = record.truncated && step.outputs.is_empty() && step.outcome.is_some();
-    step.kind.as_deref() == Some("inject") && (step.outputs.contains_key("injectedAt") || has_lost_outputs)
+    step.kind.as_deref() == Some("inject") && (step.fault().is_some() || has_lost_outputs)
 }

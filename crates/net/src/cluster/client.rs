@@ -4,7 +4,7 @@ use std::{
     fmt, io,
     num::NonZeroUsize,
     pin::pin,
-    sync::{Arc, LazyLock, Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
     task::{Context, Poll},
     time::Duration,
 };
@@ -38,7 +38,8 @@ use soak_api::{
     names::GROUP,
 };
 use soak_limits::{
-    fair::{self, FairPermit, FairSemaphore, NAMESPACE},
+    LIMITS,
+    fair::{self, FairPermit, NAMESPACE},
     log_limit::LogLimit,
     memory::{CacheMemory, Input, OutOfMemory},
 };
@@ -61,12 +62,8 @@ const MAX_CONTINUE_TOKEN: usize = 16 << 10;
 const MAX_HEADERS: usize = 64 << 10;
 /// Maximum number of unused connections to another cluster.
 const MAX_IDLE_CONNECTIONS: usize = 4;
-/// Maximum number of concurrent requests to all other clusters. Each can take [`MAX_HEADERS`] for as long as the server likes.
-const MAX_REMOTE_REQUESTS: usize = 512;
 /// Maximum number of cached clients.
 const MAX_CLIENTS: NonZeroUsize = NonZeroUsize::new(512).expect("not zero");
-
-static REMOTE_REQUESTS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_REMOTE_REQUESTS));
 
 /// Extension of a request that the API server forwards to a Service.
 pub(crate) const PROXY_REQUEST: &str = "service_proxy";
@@ -148,7 +145,7 @@ impl ImpersonatingClients {
     }
 
     /// Returns the same client for all service accounts. This is for clusters to which a run connects with its own credentials. Namespaces
-    /// share [`MAX_REMOTE_REQUESTS`]. Must be called within a Tokio runtime.
+    /// share `LIMITS.remote_requests`. Must be called within a Tokio runtime.
     pub fn without_impersonation(base: &Client) -> Self {
         let client = base.clone();
         let send = move |request: Request<Body>| {
@@ -207,7 +204,7 @@ fn acquire_remote_request() -> io::Result<Option<FairPermit>> {
     if fair::is_reverting() {
         return Ok(None);
     }
-    REMOTE_REQUESTS.try_acquire(&namespace).map(Some).ok_or_else(|| {
+    LIMITS.remote_requests.try_acquire(&namespace).map(Some).ok_or_else(|| {
         let message = format!("namespace {namespace} already waits for too many responses of other clusters");
         io::Error::new(io::ErrorKind::ConnectionRefused, message)
     })
@@ -606,7 +603,7 @@ mod tests {
             let client = clients.operator().clone();
             NAMESPACE.scope(namespace.to_owned(), async move { client.send(request).await.unwrap_err() })
         };
-        let mut attack: JoinSet<_> = (0..MAX_REMOTE_REQUESTS).map(|_| send("attacker")).collect();
+        let mut attack: JoinSet<_> = (0..LIMITS.remote_requests.capacity()).map(|_| send("attacker")).collect();
         let rejected = timeout(Duration::from_secs(5), attack.join_next()).await.expect("all requests were sent");
         let failure = classify(&rejected.unwrap().unwrap());
         assert_eq!((failure.class, failure.ambiguous), (Class::Transient, false), "{failure}");

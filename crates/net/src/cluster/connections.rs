@@ -176,11 +176,13 @@ impl RemoteLease {
 #[doc(hidden)]
 impl RemoteLease {
     /// Sets the connected cluster.
+    #[cfg(any(test, feature = "testing"))]
     pub fn set_cluster(&self, cluster: Option<Cluster>) {
         lock(&self.connection.state).cluster = cluster;
     }
 
     /// Sets the reason why the connection is unavailable.
+    #[cfg(any(test, feature = "testing"))]
     pub fn set_reason(&self, reason: &str) {
         lock(&self.connection.state).health.reason = reason.into();
     }

@@ -15,7 +15,7 @@ use serde::{
 
 use super::{RunRef, WakeupKind};
 use soak_api::{
-    checkpoint::SectionKind,
+    checkpoint::{SectionKind, StepKey},
     names::{ARTIFACTS_CONTAINER, GROUP, label},
 };
 
@@ -34,22 +34,6 @@ const BYTES_WITHOUT_TEXT: usize = 4_096;
 const MAX_SECONDS: i64 = 1 << 31;
 /// Conditions that explain the failure of a step.
 const CONDITIONS: [&str; 2] = ["PodScheduled", "DisruptionTarget"];
-
-/// Step attempt that a pod executes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StepAttemptKey {
-    /// Number of the run attempt.
-    pub run_attempt: u32,
-    pub section: SectionKind,
-    /// Number of the cycle.
-    pub cycle: u32,
-    /// Name of the phase.
-    pub phase: String,
-    /// Path of the step: `group/member` for members of groups, otherwise its name.
-    pub step: String,
-    /// Number of the step attempt.
-    pub attempt: u32,
-}
 
 /// Condition of a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -125,7 +109,7 @@ pub struct PodSummary {
     /// Run that created the pod.
     pub run: RunRef,
     /// Step attempt that the pod executes, according to its labels.
-    pub step_attempt: Option<StepAttemptKey>,
+    pub step_attempt: Option<StepKey>,
     /// Run attempt and number of a worker of a load, according to its labels.
     pub worker: Option<(u32, u32)>,
     /// Node to which the pod is assigned.
@@ -447,7 +431,7 @@ fn parse_worker(labels: &Map) -> Option<(u32, u32)> {
 
 /// Reads the step attempt from the labels of a pod. The path of the step is in an annotation, because labels allow neither slashes nor
 /// more than 63 characters.
-fn parse_step_attempt(labels: &Map, annotations: &Map) -> Option<StepAttemptKey> {
+fn parse_step_attempt(labels: &Map, annotations: &Map) -> Option<StepKey> {
     let number = |name: &str| labels.get(name)?.parse().ok();
     let phase = truncate(Some(labels.get(label::PHASE)?.clone()), MAX_TEXT);
     let section = match phase.as_str() {
@@ -456,7 +440,7 @@ fn parse_step_attempt(labels: &Map, annotations: &Map) -> Option<StepAttemptKey>
         _ => SectionKind::Cycle,
     };
     let step = annotations.get(label::STEP).cloned().or_else(|| Some(labels.get(label::STEP)?.replace('.', "/")))?;
-    Some(StepAttemptKey {
+    Some(StepKey {
         run_attempt: number(label::RUN_ATTEMPT)?,
         section,
         cycle: number(label::CYCLE)?,

@@ -26,9 +26,7 @@ use soak_limits::{
     memory::CacheMemory,
 };
 
-pub use super::pod_summary::{
-    ContainerCommand, ContainerState, ContainerSummary, PodCondition, PodSummary, StepAttemptKey,
-};
+pub use super::pod_summary::{ContainerCommand, ContainerState, ContainerSummary, PodCondition, PodSummary};
 
 /// Time for which a deleted pod is remembered, so that its step can still read the result. Its memory counts towards the share of its
 /// namespace.

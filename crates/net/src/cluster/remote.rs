@@ -4,7 +4,7 @@ use std::{
     convert::Infallible,
     fmt::Write,
     ops::Range,
-    sync::{Arc, LazyLock},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -32,8 +32,8 @@ use super::{
 use crate::request::Networks;
 use soak_api::{checkpoint::is_same_cluster, names::reason, text};
 use soak_limits::{
-    clock,
-    fair::{self, FairPermit, FairSemaphore},
+    LIMITS, clock,
+    fair::{self, FairPermit},
 };
 
 /// Interval between checks of a reachable API server.
@@ -49,12 +49,8 @@ pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 const SLOW_CHECK: Duration = Duration::from_secs(2);
 /// Maximum length of a server's version in bytes.
 const MAX_VERSION: usize = 64;
-/// Maximum number of connections to other clusters. Each keeps its kubeconfig and a watch of its Secret.
-const MAX_CONNECTIONS: usize = 256;
 /// Number of consecutive failed checks after which an API server counts as unreachable.
 const FAILURE_THRESHOLD: u32 = 2;
-
-static CONNECTION_PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_CONNECTIONS));
 
 /// Observed state of the Secret. It has no `Debug`, because it contains credentials.
 #[derive(Clone, Default)]
@@ -159,7 +155,7 @@ pub(super) struct ConnectionTask {
     pub(super) on_failure: OnWatchFailure,
     pub(super) networks: Networks,
     pub(super) state: SharedState,
-    /// Namespace whose share of [`MAX_CONNECTIONS`] the connection uses.
+    /// Namespace whose share of `LIMITS.connections` the connection uses.
     pub(super) limited_namespace: String,
 }
 
@@ -251,12 +247,13 @@ impl ConnectionTask {
     }
 
     async fn acquire_permit(&self) -> FairPermit {
-        if let Some(permit) = CONNECTION_PERMITS.try_acquire(&self.limited_namespace) {
+        if let Some(permit) = LIMITS.connections.try_acquire(&self.limited_namespace) {
             return permit;
         }
-        let message = format!("waiting for other connections to end; namespaces share {MAX_CONNECTIONS}");
+        let message =
+            format!("waiting for other connections to end; namespaces share {}", LIMITS.connections.capacity());
         self.update_health(unhealthy(reason::CONNECTING, &message));
-        CONNECTION_PERMITS.acquire(&self.limited_namespace).await
+        LIMITS.connections.acquire(&self.limited_namespace).await
     }
 
     /// Watches only this Secret, so that a permission for its name is sufficient.

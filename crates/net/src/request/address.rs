@@ -3,7 +3,7 @@
 use std::{
     io,
     net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs},
-    sync::{Arc, LazyLock, OnceLock},
+    sync::{Arc, OnceLock},
     task::{Context, Poll},
     vec,
 };
@@ -17,7 +17,7 @@ use reqwest::{
 };
 use tower::{BoxError, Service};
 
-use soak_limits::fair::{FairSemaphore, NAMESPACE};
+use soak_limits::{LIMITS, fair::NAMESPACE};
 
 /// Networks in which services trust every client that can reach them. They are denied unless the administrator allows them.
 const DENIED: [&str; 15] = [
@@ -39,11 +39,6 @@ const DENIED: [&str; 15] = [
     "fd00:42::42/128",
     "fd00:a9fe:a9fe::1/128",
 ];
-
-/// Maximum number of concurrent DNS lookups.
-const MAX_LOOKUPS: usize = 64;
-
-static LOOKUPS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_LOOKUPS));
 
 /// Host to which the operator does not connect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -83,6 +78,7 @@ impl Networks {
     }
 
     /// Allows every address.
+    #[cfg(any(test, feature = "testing"))]
     pub fn allow_all() -> Self {
         Self::new(["0.0.0.0/0", "::/0"].iter().filter_map(|network| network.parse().ok()).collect(), Vec::new())
     }
@@ -129,7 +125,7 @@ async fn resolve_within_share<T: Send + 'static>(
     lookup: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     let namespace = NAMESPACE.try_with(Clone::clone).unwrap_or_default();
-    let permit = LOOKUPS.acquire(&namespace).await;
+    let permit = LIMITS.lookups.acquire(&namespace).await;
     let lookup = move || {
         let _permit = permit;
         lookup()
@@ -217,7 +213,7 @@ mod tests {
     fn slow_name_servers_of_one_tenant_do_not_delay_others() {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_time()
-            .max_blocking_threads(MAX_LOOKUPS)
+            .max_blocking_threads(LIMITS.lookups.capacity())
             .worker_threads(1)
             .build()
             .unwrap();
@@ -225,7 +221,7 @@ mod tests {
         let response = Arc::new(std::sync::Mutex::new(response));
         let (started, mut lookups) = tokio::sync::mpsc::unbounded_channel();
         runtime.block_on(async {
-            for _ in 0..2 * MAX_LOOKUPS {
+            for _ in 0..2 * LIMITS.lookups.capacity() {
                 let (response, started) = (response.clone(), started.clone());
                 let slow = move || {
                     started.send(()).unwrap();
@@ -234,7 +230,7 @@ mod tests {
                 };
                 tokio::spawn(NAMESPACE.scope("attacker".into(), resolve_within_share(slow)));
             }
-            for _ in 0..MAX_LOOKUPS / 2 {
+            for _ in 0..LIMITS.lookups.capacity() / 2 {
                 lookups.recv().await;
             }
             for victim in ["victim", "attacker/reverts"] {

@@ -4,7 +4,7 @@ mod address;
 mod body;
 mod service;
 
-use std::{sync::LazyLock, time::Duration};
+use std::time::Duration;
 
 use hyper::body::{Body, Bytes};
 use reqwest::{
@@ -16,7 +16,8 @@ use serde_json::{Map, Value, json};
 
 use soak_api::{limits, names::reason};
 use soak_limits::{
-    fair::{self, FairPermit, FairSemaphore, NAMESPACE},
+    LIMITS,
+    fair::{self, FairPermit, NAMESPACE},
     memory::{CacheMemory, OutOfMemory},
 };
 
@@ -32,12 +33,6 @@ pub(crate) const TENANT_HEADER_VALUE: HeaderValue = HeaderValue::from_static("tr
 const MAX_URL: usize = 32 << 10;
 const MAX_REDIRECTS: usize = 5;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum number of concurrent requests of all namespaces. Each needs an open file, and up to 512 KiB for the headers of the response and the
-/// beginning of its body.
-const MAX_REQUESTS: usize = 256;
-
-/// Separate from the memory for large responses, because requests that wait for more memory could block each other.
-static REQUESTS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_REQUESTS));
 
 /// Validated HTTP request.
 #[derive(Clone, Debug)]
@@ -242,7 +237,7 @@ fn reserve_memory(headers: &HeaderMap, parts: &[Option<&str>]) -> Result<CacheMe
 /// Returns a permit for a request, which must be held until the response is complete.
 async fn acquire_permit() -> Option<FairPermit> {
     match NAMESPACE.try_with(Clone::clone) {
-        Ok(namespace) if !fair::is_reverting() => Some(REQUESTS.acquire(&namespace).await),
+        Ok(namespace) if !fair::is_reverting() => Some(LIMITS.http_requests.acquire(&namespace).await),
         _ => None,
     }
 }

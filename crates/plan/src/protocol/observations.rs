@@ -8,24 +8,12 @@ use crate::monitor::MonitorObservation;
 use soak_analysis::load::Tick;
 use soak_api::checkpoint::{BaselineData, FailedPods, Failure, OutputValue, RecordRef, SectionKind, is_same_cluster};
 
+pub use soak_api::checkpoint::StepKey;
+
 /// Time that watches need to report the current state after an interruption. Until then, nothing times out.
 pub const CATCH_UP_TIME: TimeDelta = TimeDelta::seconds(10);
 /// Maximum length of the message of an observation, in bytes.
 pub const MAX_OBSERVED_MESSAGE: usize = 4_096;
-
-/// Identifies a step attempt within a run.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct StepKey {
-    pub run_attempt: u32,
-    pub section: SectionKind,
-    /// Number of the cycle. Zero for the setup and the cleanup.
-    pub cycle: u32,
-    pub phase: String,
-    /// Name of the step, or `group/member`.
-    pub step: String,
-    /// Number of the step attempt, starting at 1.
-    pub attempt: u32,
-}
 
 /// Result of a step attempt.
 #[derive(Clone, Debug, Default, PartialEq)]

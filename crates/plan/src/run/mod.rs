@@ -360,7 +360,7 @@ impl Plan {
             .flat_map(|section| self.section(section))
             .flat_map(|phase| &phase.steps)
             .any(|step| {
-                step.action.start_behavior() == StartBehavior::StartsWorkload || matches!(step.action, Action::Http(_))
+                step.action.behavior().start == StartBehavior::StartsWorkload || matches!(step.action, Action::Http(_))
             })
     }
 

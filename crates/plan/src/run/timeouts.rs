@@ -23,7 +23,7 @@ pub(super) fn extend_defaults(phases: &mut [PhasePlan], section: Duration) {
                 // The timeout of the section comes first. That of the step still ends its pod if the operator never returns.
                 let until_phase_ends = sum([section, DEFAULT_TIMEOUT]).min(MAX_DEADLINE);
                 let needed = match &step.action {
-                    action if group.background && action.start_behavior() == StartBehavior::StartsWorkload => {
+                    action if group.background && action.behavior().start == StartBehavior::StartsWorkload => {
                         until_phase_ends
                     }
                     Action::Inject(inject) => injection_duration(&inject.template).unwrap_or(until_phase_ends),

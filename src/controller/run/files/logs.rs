@@ -16,7 +16,7 @@ use crate::controller::run::{
 use soak_actions::steps::{self, ContainerLog, RunIdentity};
 use soak_api::{
     checkpoint::{SectionStatus, StepStatus},
-    records::{ContainerRecord, LogTail, RunRef},
+    records::{ContainerRecord, LogRecord, RunRef},
 };
 use soak_expr::blocking;
 use soak_limits::{fair, memory};
@@ -27,7 +27,7 @@ use soak_store::{ObjectStoreClient, RecordPart, StoreError};
 const MAX_CONCURRENT_READS: usize = 4;
 
 /// Pod name with the end of its log.
-type PodLog = (String, LogTail);
+type PodLog = (String, LogRecord);
 
 /// Pod whose log is read.
 struct LogSource<'a> {
@@ -56,7 +56,7 @@ pub async fn collect(
     task_ctx: &TaskContext,
     section: &SectionStatus,
     object_store: Option<(&ObjectStoreClient, &RunRef)>,
-) -> Result<BTreeMap<String, LogTail>, StoreError> {
+) -> Result<BTreeMap<String, LogRecord>, StoreError> {
     let identity = run_identity(&task_ctx.run);
     let cache = task_ctx.ctx.caches.get(&identity.uid);
     let clusters = cache.connections.clusters(&task_ctx.ctx.clusters);
@@ -119,11 +119,11 @@ impl LogReader<'_> {
         Ok(Some((log.pod, tail)))
     }
 
-    async fn tail(&self, cluster: &Cluster, pod: &str) -> Option<LogTail> {
+    async fn tail(&self, cluster: &Cluster, pod: &str) -> Option<LogRecord> {
         match steps::read_tail(cluster, &self.identity, pod, None, steps::MAX_LOG_LINES, steps::MAX_LOG_BYTES).await {
             Ok(tail) => {
                 let bytes = tail.text.len() as u64;
-                Some(LogTail { text: self.redactor.redact(tail.text), truncated: tail.truncated, bytes, file: None })
+                Some(LogRecord { text: self.redactor.redact(tail.text), truncated: tail.truncated, bytes, file: None })
             }
             Err(failure) => {
                 warn!(pod, %failure, "failed to read a log");

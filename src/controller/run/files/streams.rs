@@ -16,7 +16,7 @@ use super::{
 };
 use crate::controller::ControllerContext;
 use soak_actions::steps::{self, ContainerLog};
-use soak_api::{SoakRun, records::LogTail};
+use soak_api::{SoakRun, records::LogRecord};
 use soak_net::cluster::{Cluster, connections::RunClusters, error::ApiFailure};
 use soak_store::StoreError;
 
@@ -35,7 +35,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const MAX_ATTEMPTS: u32 = 5;
 
 /// Followed logs of one run, by pod name.
-pub type LogStreams = Uploads<LogTail>;
+pub type LogStreams = Uploads<LogRecord>;
 
 /// Starts to follow the logs of new containers, and removes finished uploads of earlier sections.
 pub fn follow_logs(streams: &LogStreams, ctx: &Arc<ControllerContext>, run: &SoakRun, clusters: &RunClusters) {
@@ -69,7 +69,7 @@ struct LogFollower {
     cluster: Cluster,
     pod: String,
     file: String,
-    handle: UploadHandle<LogTail>,
+    handle: UploadHandle<LogRecord>,
 }
 
 impl LogFollower {
@@ -152,10 +152,10 @@ impl LogFollower {
         }
     }
 
-    async fn tail(&self, log: &ContainerLog) -> LogTail {
+    async fn tail(&self, log: &ContainerLog) -> LogRecord {
         let redactor = self.context.redactor().await;
         let tail = log.tail();
-        LogTail {
+        LogRecord {
             text: redactor.redact(tail.text),
             truncated: tail.truncated,
             bytes: log.bytes(),

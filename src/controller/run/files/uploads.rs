@@ -22,18 +22,14 @@ use crate::controller::{
 use soak_actions::steps::RunIdentity;
 use soak_api::{
     RunState, SoakRun, SoakRunSpec,
-    checkpoint::{RecordRef, SectionStatus},
+    checkpoint::{RecordRef, SectionStatus, StepKey},
     records::RunRef,
 };
 use soak_limits::{
     fair,
     memory::{CacheMemory, OutOfMemory},
 };
-use soak_net::cluster::{
-    Cluster,
-    connections::RunClusters,
-    pod_summary::{PodSummary, StepAttemptKey},
-};
+use soak_net::cluster::{Cluster, connections::RunClusters, pod_summary::PodSummary};
 use soak_store::{ObjectStoreClient, RecordPart, StoreError};
 
 /// Delay after the first failed upload.
@@ -71,7 +67,7 @@ pub trait Uploadable {
 }
 
 struct Upload<T> {
-    step_attempt: StepAttemptKey,
+    step_attempt: StepKey,
     task: JoinHandle<()>,
     progress: watch::Receiver<Progress<T>>,
     /// Ends the delay before the next try.
@@ -124,7 +120,7 @@ impl<T: Clone> Uploads<T> {
     pub fn start<F>(
         &self,
         (namespace, pod): (&str, &str),
-        of: StepAttemptKey,
+        of: StepKey,
         bytes: usize,
         work: impl FnOnce(UploadHandle<T>) -> F,
     ) -> Result<(), OutOfMemory>
@@ -243,7 +239,7 @@ pub async fn upload_with_retries<T: Clone + Send + Sync>(
 pub fn section_pods<'a>(
     run: &'a SoakRun,
     clusters: &'a RunClusters,
-) -> impl Iterator<Item = (&'a Cluster, Arc<PodSummary>, StepAttemptKey)> {
+) -> impl Iterator<Item = (&'a Cluster, Arc<PodSummary>, StepKey)> {
     let (attempt, section) = current_section(run);
     let namespace = run.metadata.namespace.as_deref().unwrap_or_default();
     let uid = run.metadata.uid.as_deref().unwrap_or_default();
@@ -305,13 +301,13 @@ fn current_section(run: &SoakRun) -> (u32, Option<&SectionStatus>) {
 }
 
 /// Returns whether a step attempt belongs to a section.
-fn belongs_to(step: &StepAttemptKey, attempt: u32, section: Option<&SectionStatus>) -> bool {
+fn belongs_to(step: &StepKey, attempt: u32, section: Option<&SectionStatus>) -> bool {
     step.run_attempt == attempt
         && section.is_some_and(|section| (step.section, step.cycle) == (section.section, section.cycle))
 }
 
 /// Returns the part of the records that contains a step attempt.
-pub fn record_part(of: &StepAttemptKey) -> RecordPart {
+pub fn record_part(of: &StepKey) -> RecordPart {
     RecordPart::from((of.section, of.cycle))
 }
 
@@ -343,7 +339,7 @@ mod tests {
     async fn pending_record_waits_for_its_uploads_and_retries_them_immediately() {
         let store = Arc::new(Store::default());
         let uploads: Uploads<u8> = Uploads::default();
-        let of = |cycle| StepAttemptKey {
+        let of = |cycle| StepKey {
             run_attempt: 1,
             section: SectionKind::Cycle,
             cycle,

@@ -302,20 +302,16 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
         failure,
     };
     let share = |(rate, lower, upper)| SuccessRate { rate, lower, upper, confidence: figures.confidence };
-    let loads: Vec<LoadRecord> = status.loads.iter().map(LoadRecord::for_summary).collect();
+    let partial = SummaryRecord::from_status(run_ref(task_ctx, &status), &status);
     let latencies =
-        loads.iter().flat_map(LoadRecord::metrics).filter_map(|(name, it)| latency_summary(&name, &it.latency));
+        partial.loads.iter().flat_map(LoadRecord::metrics).filter_map(|(name, it)| latency_summary(&name, &it.latency));
     let metrics = figures.metrics.iter().filter_map(|(name, sketch)| metric_summary(name, sketch));
     let record = SummaryRecord {
-        run: run_ref(task_ctx, &status),
         verdict: Verdict { phase, reason, message },
-        started_at: status.started_at,
         finished_at: Some(finished_at),
         seconds: status.started_at.map(|started| (finished_at - started).as_seconds_f64().max(0.0)),
-        cycles: status.cycles.clone(),
-        success_rate: figures.success_rate.zip(figures.interval).map(|(rate, (low, high))| share((rate, low, high))),
+        success_rate: figures.success(),
         success_rate_without_transient: figures.without_transient.map(share),
-        role_swaps: status.role_swaps,
         metrics: metrics.chain(latencies).collect(),
         recent_cycles: status.recent_cycles.clone(),
         setup: task_ctx.plan.setup.as_ref().and_then(|_| setup_summary(&status)),
@@ -329,10 +325,8 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
         snapshots: start.snapshot.into_iter().chain(end).collect(),
         alerts: monitors::latest_alerts(&status),
         monitors: monitors::run_samples(&task_ctx.plan, &status, &monitor_observations(task_ctx)),
-        loads,
-        checks: status.check_results().to_vec(),
         environment: comparable_environment(task_ctx).await,
-        ..SummaryRecord::default()
+        ..partial
     };
     let limit = SUMMARY_TIMEOUT + Duration::from_secs(record.cycles.completed.into());
     let timed_out = |_| Err(StoreError::Transient(format!("failed to store the summary within {} s", limit.as_secs())));

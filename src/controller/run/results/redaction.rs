@@ -7,7 +7,7 @@
 use std::{
     collections::{BTreeSet, HashMap},
     io::{self, Read, Write},
-    sync::{Arc, LazyLock, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -22,7 +22,7 @@ use tracing::warn;
 use crate::controller::{ControllerContext, run::observe::run_identity};
 use soak_actions::steps::RunIdentity;
 use soak_api::{SoakRun, SoakRunSpec, checkpoint::OutputValue, limits, names::reason, records::digest, text};
-use soak_limits::{fair::FairSemaphore, memory::CacheMemory};
+use soak_limits::{LIMITS, memory::CacheMemory};
 use soak_net::cluster::object::is_path_segment;
 use soak_plan::{StepObservation, StepResult, protocol::observations::MAX_OBSERVED_MESSAGE};
 
@@ -45,9 +45,6 @@ const CHUNK_SIZE: u64 = 1 << 20;
 const SECRET_TTL: Duration = Duration::from_mins(1);
 /// Interval between two requests for memory.
 const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(250);
-
-/// Permits for tasks that read Secrets. Each task keeps up to [`MAX_BYTES`].
-static READERS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(32));
 
 /// Replaces the values of Secrets. Clones share the values.
 #[derive(Clone, Default)]
@@ -73,7 +70,7 @@ impl Redactors {
     {
         let mut memory = CacheMemory::for_namespace(namespace);
         loop {
-            let reader = READERS.acquire(namespace).await;
+            let reader = LIMITS.secret_readers.acquire(namespace).await;
             let (values, complete) = read().await;
             let (key, bytes) = ((namespace.to_owned(), digest(&json!(values).to_string())), estimate_memory(&values));
             if let Some(known) = self.find(&key) {

@@ -183,8 +183,6 @@ fn evaluate_deletion(title: &str, object: Option<&DynamicObject>, now: DateTime<
 }
 
 impl FaultKind for DeleteFault {
-    const PERMISSIONS: &'static str = "`get`, `list` and `delete` on the kind of the targets. With `restore`, also `create`, `get` on the owners of the targets, and optionally `patch` to restore the field managers";
-
     async fn entries(
         &self,
         ctx: &FaultContext<'_>,

@@ -7,8 +7,6 @@ use crate::faults::{FaultContext, FaultKind, InjectionError, revert::helper};
 use soak_api::{spec::fault::DnsFault, status::injection::JournalEntry};
 
 impl FaultKind for DnsFault {
-    const PERMISSIONS: &'static str = "`get` and `list` on `pods`, and `create` on `pods/exec`";
-
     async fn entries(
         &self,
         ctx: &FaultContext<'_>,

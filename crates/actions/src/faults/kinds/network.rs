@@ -102,9 +102,6 @@ fn helper_arguments(fault: &NetworkFault, peers: &[DynamicObject]) -> Result<Vec
 }
 
 impl FaultKind for NetworkFault {
-    const PERMISSIONS: &'static str = "`get` and `list` on `pods`, and `create` on `pods/exec`. With the mode \
-        `NetworkPolicy`, `create`, `get`, `list` and `delete` on `networkpolicies` instead of `pods/exec`";
-
     async fn entries(
         &self,
         ctx: &FaultContext<'_>,

@@ -29,9 +29,6 @@ use soak_plan::protocol::injection::EntryObservation;
 const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
 
 impl FaultKind for NodeFault {
-    const PERMISSIONS: &'static str = "`get`, `list` and `patch` on `nodes`. With `drain`, also `get` and `list` on \
-        `pods` in all namespaces, and `create` on `pods/eviction`";
-
     async fn entries(
         &self,
         ctx: &FaultContext<'_>,

@@ -8,8 +8,6 @@ use soak_api::{spec::fault::PodKillFault, status::injection::JournalEntry};
 use soak_plan::protocol::injection::EntryObservation;
 
 impl FaultKind for PodKillFault {
-    const PERMISSIONS: &'static str = "`get`, `list` and `delete` on `pods`";
-
     async fn entries(
         &self,
         ctx: &FaultContext<'_>,

@@ -23,8 +23,6 @@ const fn signal_argument(signal: Signal) -> Option<&'static str> {
 }
 
 impl FaultKind for ProcessFault {
-    const PERMISSIONS: &'static str = "`get` and `list` on `pods`, and `create` on `pods/exec`";
-
     async fn entries(
         &self,
         ctx: &FaultContext<'_>,

@@ -319,8 +319,6 @@ pub(crate) async fn revert(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
 }
 
 impl FaultKind for ResourceFault {
-    const PERMISSIONS: &'static str = "`create`, `get` and `delete` on the kind of the object";
-
     async fn entries(
         &self,
         ctx: &FaultContext<'_>,

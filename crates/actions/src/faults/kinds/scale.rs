@@ -8,8 +8,6 @@ use soak_api::{names::reason, spec::fault::ScaleFault, status::injection::Journa
 use soak_net::cluster::object::PatchKind;
 
 impl FaultKind for ScaleFault {
-    const PERMISSIONS: &'static str = "`get`, `list` and `patch` on the kind of the targets";
-
     async fn entries(
         &self,
         ctx: &FaultContext<'_>,

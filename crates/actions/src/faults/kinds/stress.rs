@@ -25,8 +25,6 @@ const START_TIMEOUT: TimeDelta = TimeDelta::seconds(60);
 const OVERHEAD_BYTES: u64 = 32 << 20;
 
 impl FaultKind for StressFault {
-    const PERMISSIONS: &'static str = "`get`, `list`, `create` and `delete` on `pods`";
-
     async fn entries(
         &self,
         ctx: &FaultContext<'_>,
@@ -136,7 +134,7 @@ fn pod_manifest(fault: &StressFault, image: &str, node: &str, until: &str) -> Va
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pod_security::violations;
+    use soak_fixtures::pod_security::violations;
 
     #[test]
     fn default_limits_do_not_reduce_load() {

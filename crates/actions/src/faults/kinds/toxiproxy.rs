@@ -46,8 +46,6 @@ fn select_proxies<'p>(
 }
 
 impl FaultKind for ToxiproxyFault {
-    const PERMISSIONS: &'static str = "None, because Toxiproxy has no access control";
-
     async fn entries(
         &self,
         ctx: &FaultContext<'_>,

@@ -260,7 +260,7 @@ async fn check_conditions(
             Lookup::Failed { message, .. } => return Err(message),
         };
         // After a patch, `ready` is false until the object's controller observes the new generation. This delay is not an effect.
-        if absence == Absence::IsEvaluated && condition.source().contains("ready(") && is_unobserved(&object) {
+        if absence == Absence::IsEvaluated && condition.checks_readiness() && is_unobserved(&object) {
             return Ok(None);
         }
         scope.set("object", object);

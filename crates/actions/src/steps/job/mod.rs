@@ -110,9 +110,6 @@ async fn watch_job(ctx: &StepContext<'_>) -> Result<(ObjectClient, StepHandle), 
 }
 
 impl StepKind for JobStep {
-    const PERMISSIONS: &'static str = "`create`, `get`, `patch`, `delete`, `list` and `watch` on `jobs`. To record the exit codes \
-        and logs of failed pods, also `list` on `pods` and `get` on `pods/log`";
-
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         let manifest = match manifest(ctx, self) {
             Ok(manifest) => manifest,

@@ -21,8 +21,6 @@ pub use manifest::{Assignment, worker_manifest};
 pub use worker::{Supervisor, WorkerHandle};
 
 impl StepKind for LoadStep {
-    const PERMISSIONS: &'static str = "`create`, `get`, `patch` and `delete` on `pods`, and `get` on `pods/log`";
-
     /// Starts nothing, because the engine requests each worker separately.
     async fn begin(&self, _ctx: &StepContext<'_>) -> StartedStep {
         StartedStep::without_handle(StepObservation::Unknown)

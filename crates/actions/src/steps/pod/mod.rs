@@ -35,25 +35,19 @@ use soak_net::cluster::{
     Cluster,
     access::Permission,
     error::{ApiFailure, Class},
-    pods::{PodSummary, StepAttemptKey},
+    pods::PodSummary,
 };
 use soak_plan::protocol::observations::{PodObservation, StepKey, StepObservation, StepResult};
 
 /// Time after a request to stop, in addition to the pod's grace period, after which the pod is deleted. Its node may be lost.
 const STOP_TIMEOUT: TimeDelta = TimeDelta::seconds(60);
 
-/// Returns the key of the attempt in the labels of a pod.
-pub fn step_key(key: &StepAttemptKey) -> StepKey {
-    let StepAttemptKey { run_attempt, section, cycle, phase, step, attempt } = key.clone();
-    StepKey { run_attempt, section, cycle, phase, step, attempt }
-}
-
 /// Returns the run's pods on a cluster for [`Observations::pods`](soak_plan::protocol::observations::Observations::pods).
 pub fn observe_pods(cluster_name: &str, cluster: &Cluster, namespace: &str, run_uid: &str) -> Vec<PodObservation> {
     let observe = |pod: &PodSummary| PodObservation {
         name: pod.name.clone(),
         uid: pod.uid.clone(),
-        key: pod.step_attempt.as_ref().map(step_key),
+        key: pod.step_attempt.clone(),
         worker: pod.worker,
         terminated: pod.has_ended(),
         deleting: pod.deletion_timestamp.is_some(),
@@ -140,9 +134,6 @@ pub(super) async fn pod_client(ctx: &StepContext<'_>) -> Result<ObjectClient, Ob
 }
 
 impl StepKind for PodStep {
-    const PERMISSIONS: &'static str = "`create`, `get`, `patch` and `delete` on `pods`, and `get` on `pods/log`. On \
-        another cluster, also `list` and `watch` on `pods`";
-
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         let manifest = match manifest(ctx, self) {
             Ok(manifest) => manifest,

@@ -10,7 +10,7 @@ use soak_api::checkpoint::OutputValue;
 /// Maximum length of an output name.
 const MAX_NAME_LENGTH: usize = 63;
 /// Length from which a termination message may be truncated. The kubelet keeps the last 4,096 bytes and removes incomplete characters.
-const TRUNCATION_THRESHOLD: usize = 4_096 - 4;
+const TRUNCATION_THRESHOLD: usize = soak_api::checkpoint::MAX_OUTPUT_BYTES - 4;
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
 type Outputs = BTreeMap<String, OutputValue>;

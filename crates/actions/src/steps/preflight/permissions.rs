@@ -94,13 +94,12 @@ mod tests {
     use kube::core::{ApiResource, GroupVersionKind};
 
     use super::*;
-    use crate::steps::PERMISSIONS;
 
     #[test]
     fn reference_names_verbs_that_validation_requires() {
         const VERBS: [&str; 6] = ["create", "delete", "get", "list", "patch", "watch"];
         let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/examples/soakrun.spec.phases.steps");
-        for (kind, text) in PERMISSIONS {
+        for (kind, text) in soak_api::spec::step::Action::PERMISSIONS {
             let example = fs::read_to_string(format!("{examples}.{kind}.yaml")).unwrap();
             let steps: Vec<soak_api::Step> = serde_yaml_ng::from_str(&example).unwrap();
             let resource = ApiResource::from_gvk(&GroupVersionKind::gvk("apps", "v1", "Deployment"));

@@ -40,6 +40,9 @@ macro_rules! declare {
         }
 
         impl Fault {
+            /// Name and permissions of each kind.
+            pub const PERMISSIONS: &[(&str, &str)] = &[$(($name, $type::PERMISSIONS)),+];
+
             /// Names of all kinds in a manifest.
             pub const KINDS: &[&str] = &[$($name),+];
 

@@ -19,6 +19,8 @@ pub struct PodKillFault {
 }
 
 impl FaultSpec for PodKillFault {
+    const PERMISSIONS: &'static str = "`get`, `list` and `delete` on `pods`";
+
     const TARGET_KIND: Option<(&'static str, &'static str)> = Some(("v1", "Pod"));
 
     fn lifetime(&self) -> FaultLifetime {

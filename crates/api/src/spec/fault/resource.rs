@@ -8,6 +8,7 @@ use super::{FaultLifetime, FaultSpec};
 use crate::spec::step::{MAX_EXPRESSION_BYTES, schema};
 
 /// Fault that creates an object, such as a Chaos Mesh experiment, and deletes it when the fault ends.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ResourceFault {
@@ -17,17 +18,17 @@ pub struct ResourceFault {
     pub manifest: Value,
     /// CEL condition on `object` under which the fault is active. By default, the object must exist. A pod must also run, and a Job,
     /// Deployment, StatefulSet, ReplicaSet or DaemonSet must have a ready pod.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub success_condition: Option<String>,
     /// CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends. A missing field counts as
     /// false. Any other error fails the injection if the fault is active.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub failure_condition: Option<String>,
 }
 
 impl FaultSpec for ResourceFault {
+    const PERMISSIONS: &'static str = "`create`, `get` and `delete` on the kind of the object";
+
     const TARGET_KIND: Option<(&'static str, &'static str)> = None;
 
     fn lifetime(&self) -> FaultLifetime {

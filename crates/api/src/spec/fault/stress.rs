@@ -10,6 +10,7 @@ const QUANTITY: &str = "^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$";
 /// Fault that uses CPU, memory or disk on the node of a pod. A separate pod in the namespace of the target generates the load. If the
 /// default limits of the namespace are too low for the load, the pod gets higher limits. If the operator is down, the pod terminates by
 /// itself up to a minute after the duration.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
@@ -18,15 +19,12 @@ const QUANTITY: &str = "^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$";
 ))]
 pub struct StressFault {
     /// Number of threads that use CPU time, from 1 to 256.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 256))]
     pub cpu_workers: Option<u32>,
     /// Amount of memory to use, such as `256Mi`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = QUANTITY))]
     pub memory: Option<String>,
     /// Amount of the node's ephemeral storage to use, such as `1Gi`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = QUANTITY))]
     pub ephemeral_storage: Option<String>,
 }
@@ -47,6 +45,8 @@ pub fn bytes(quantity: &str) -> Option<u64> {
 }
 
 impl FaultSpec for StressFault {
+    const PERMISSIONS: &'static str = "`get`, `list`, `create` and `delete` on `pods`";
+
     const TARGET_KIND: Option<(&'static str, &'static str)> = Some(("v1", "Pod"));
 
     fn lifetime(&self) -> FaultLifetime {

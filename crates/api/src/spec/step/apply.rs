@@ -4,7 +4,7 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Conditions, CreatedObject, DeleteAfter, StartBehavior, StepSpec, is_false, schema};
+use super::{Awaits, Behavior, Conditions, CreatedObject, DeleteAfter, StepSpec, is_false, schema};
 
 /// Object to create or change with server-side apply.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -36,7 +36,9 @@ impl ApplyStep {
 }
 
 impl StepSpec for ApplyStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::Repeatable;
+    const BEHAVIOR: Behavior = Behavior { awaits: Awaits::Precondition, ..Behavior::WRITE };
+    const PERMISSIONS: &'static str =
+        "`create`, `get` and `patch` on the kind of the object. Also `delete`, unless `deleteAfter` is `Never`";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

@@ -11,11 +11,11 @@ pub const DEFAULT_MAX_BYTES: u64 = 5 * 1024 * 1024;
 pub const LARGEST_MAX_BYTES: u64 = 32 * 1024 * 1024;
 
 /// Files that a pod produces. They are stored in the object store, whether the step succeeds or fails.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Artifacts {
     /// Directory in the first container whose files are stored. The path is also in `SOAK_ARTIFACTS`. Defaults to `/soak/artifacts`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub directory: Option<String>,
     /// Patterns for the files to store, such as `*.json` or `screens/**`. `*` and `?` match characters of one name, `**` matches any number
@@ -25,7 +25,6 @@ pub struct Artifacts {
     pub paths: Vec<String>,
     /// Maximum total size of the files in bytes, up to 33554432 (32 MiB). Defaults to 5242880 (5 MiB). After compression, at most 5 MiB are
     /// stored.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 33_554_432))]
     pub max_bytes: Option<u64>,
 }

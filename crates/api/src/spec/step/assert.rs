@@ -4,7 +4,7 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{MAX_EXPRESSION_BYTES, StartBehavior, StepSpec};
+use super::{Behavior, MAX_EXPRESSION_BYTES, Runner, StepSpec};
 
 /// Condition with the message for its failure.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -28,7 +28,8 @@ pub struct AssertStep {
 }
 
 impl StepSpec for AssertStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::ReadOnly;
+    const BEHAVIOR: Behavior = Behavior { runner: Runner::Engine, ..Behavior::READ };
+    const PERMISSIONS: &'static str = "None";
 
     fn templates(&self) -> Value {
         // The messages can also use the samples of monitors, so they are parsed with the conditions.

@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    ApplyStep, AssertStep, Conditions, CreatedObject, DeleteStep, HttpStep, InjectStep, JobStep, ListStep, LoadStep,
-    MAX_EXPRESSION_BYTES, PatchStep, PodStep, ResourceStep, ScaleStep, SleepStep, StartBehavior, StepSpec, WaitStep,
-    is_false,
+    ApplyStep, AssertStep, Behavior, Conditions, CreatedObject, DeleteStep, HttpStep, InjectStep, JobStep, ListStep,
+    LoadStep, MAX_EXPRESSION_BYTES, PatchStep, PodStep, ResourceRef, ResourceStep, Runner, ScaleStep, SleepStep,
+    StepSpec, WaitStep, is_false,
 };
 use crate::{
     Duration, each_kind,
@@ -18,12 +18,12 @@ use crate::{
 macro_rules! declare {
     (() $($(#[$doc:meta])* $field:ident $name:literal $variant:ident($type:ident);)+) => {
         /// Action of a step, with its timeouts, retries and outputs. Exactly one of the kinds is set.
+        #[serde_with::skip_serializing_none]
         #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
         #[serde(rename_all = "camelCase")]
         pub struct StepBody {
             /// CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the
             /// samples of monitors as `monitors.NAME`.
-            #[serde(default, skip_serializing_if = "Option::is_none")]
             #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
             pub when: Option<String>,
             /// Whether the phase continues if the step fails. The phase can then succeed.
@@ -31,16 +31,13 @@ macro_rules! declare {
             pub continue_on_failure: bool,
             /// Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the
             /// time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
-            #[serde(default, skip_serializing_if = "Option::is_none")]
             #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
             pub timeout: Option<Duration>,
             /// Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to
             /// become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
-            #[serde(default, skip_serializing_if = "Option::is_none")]
             #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
             pub pending_timeout: Option<Duration>,
             /// Policy for repeating the step if it fails. Without it, the phase fails.
-            #[serde(default, skip_serializing_if = "Option::is_none")]
             pub retry: Option<Box<Retry>>,
             /// Values that the step returns from its object or response. Pods write them to `outputsFile` instead.
             #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -85,6 +82,9 @@ macro_rules! declare {
             /// Names of all kinds in a manifest.
             pub const KINDS: &[&str] = &[$($name),+];
 
+            /// Name and permissions of each kind.
+            pub const PERMISSIONS: &[(&str, &str)] = &[$(($name, $type::PERMISSIONS)),+];
+
             /// Returns the name of the kind in a manifest.
             pub const fn kind(&self) -> &'static str {
                 match self {
@@ -98,9 +98,24 @@ macro_rules! declare {
 step_kinds!([declare]());
 
 impl Action {
-    /// Returns how an attempt starts.
-    pub fn start_behavior(&self) -> StartBehavior {
-        each_kind!(self, step => step.start_behavior())
+    /// Returns the behavior of an attempt.
+    pub fn behavior(&self) -> Behavior {
+        each_kind!(self, step => step.behavior())
+    }
+
+    /// Returns the time after which the engine lets an attempt succeed.
+    pub fn pause(&self) -> Option<Duration> {
+        each_kind!(self, step => step.pause())
+    }
+
+    /// Returns the spec of the injection that the step creates.
+    pub fn injection(&self) -> Option<&Value> {
+        each_kind!(self, step => step.injection())
+    }
+
+    /// Returns the object that the step deletes.
+    pub fn deleted_object(&self) -> Option<&ResourceRef> {
+        each_kind!(self, step => step.deleted_object())
     }
 
     /// Returns the fields that can contain `${...}`.
@@ -124,8 +139,8 @@ impl Action {
     }
 
     /// Returns whether the engine executes the step itself, without a request. A `load` step only waits for its load.
-    pub const fn is_internal(&self) -> bool {
-        matches!(self, Self::Assert(_) | Self::Load(_) | Self::Sleep(_))
+    pub fn is_internal(&self) -> bool {
+        self.behavior().runner == Runner::Engine
     }
 
     /// See [`StepSpec::check_constants`].

@@ -3,7 +3,7 @@
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ResourceRef, StartBehavior, StepSpec, default_true};
+use super::{Behavior, ResourceRef, StepSpec, default_true};
 
 /// Object to delete.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -24,7 +24,13 @@ pub struct DeleteStep {
 }
 
 impl StepSpec for DeleteStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::Repeatable;
+    const BEHAVIOR: Behavior = Behavior::WRITE;
+    const PERMISSIONS: &'static str =
+        "`get` and `delete` on the kind of the object. Also `list` and `watch`, unless `wait` is `false`";
+
+    fn deleted_object(&self) -> Option<&ResourceRef> {
+        Some(&self.object_ref)
+    }
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

@@ -4,7 +4,7 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Conditions, HttpService, MAX_EXPRESSION_BYTES, StartBehavior, StepSpec};
+use super::{Behavior, Conditions, HttpService, MAX_EXPRESSION_BYTES, Runner, StartBehavior, StepSpec};
 
 /// Default success condition.
 const DEFAULT_EXPECT: &str = "response.status < 400";
@@ -21,22 +21,20 @@ pub struct Header {
 }
 
 /// HTTP request that the operator sends.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = ("has(self.url) != has(self.service)", "exactly one of url and service is required"))]
 #[x_kube(validation = ("!has(self.cluster) || has(self.service)", "cluster requires service"))]
 pub struct HttpStep {
     /// Role or cluster of `service`. Defaults to the operator's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40))]
     pub cluster: Option<String>,
     /// URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include
     /// its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2048))]
     pub url: Option<String>,
     /// Service to which the API server of its cluster forwards the request. This also works on other clusters.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<HttpService>,
     /// HTTP method: `GET` (default), `HEAD`, `POST`, `PUT`, `PATCH` or `DELETE`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -48,29 +46,29 @@ pub struct HttpStep {
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub headers: Vec<Header>,
     /// Body of the request.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 65536))]
     pub body: Option<String>,
     /// CEL condition on `response` under which the step succeeds. `response` has `status`, `headers`, `body`, `json` and
     /// `durationMilliseconds`. Defaults to `response.status < 400`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub success_condition: Option<String>,
     /// PEM certificates of the certificate authorities that are trusted in addition to the public ones.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 65536))]
     pub ca_bundle: Option<String>,
 }
 
 impl StepSpec for HttpStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::AtMostOnce;
+    const BEHAVIOR: Behavior = Behavior { start: StartBehavior::AtMostOnce, runner: Runner::Server, ..Behavior::READ };
+    const PERMISSIONS: &'static str = "None for a `url`. For a `service`, the verb of the method on `services/proxy`, such \
+        as `get` for `GET` or `create` for `POST`";
 
     /// Returns the start behavior, which depends on the method. RFC 9110 defines which methods are idempotent.
-    fn start_behavior(&self) -> StartBehavior {
-        match self.method.as_deref() {
+    fn behavior(&self) -> Behavior {
+        let start = match self.method.as_deref() {
             None | Some("GET" | "HEAD" | "PUT" | "DELETE") => StartBehavior::Repeatable,
             Some(_) => StartBehavior::AtMostOnce,
-        }
+        };
+        Behavior { start, ..Self::BEHAVIOR }
     }
 
     fn cluster(&self) -> Option<&str> {

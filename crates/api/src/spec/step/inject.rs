@@ -4,7 +4,7 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Conditions, CreatedObject, DeleteAfter, StartBehavior, StepSpec, schema};
+use super::{Behavior, Conditions, CreatedObject, DeleteAfter, Runner, StepSpec, StopBehavior, schema};
 use crate::names::{GROUP, VERSION};
 
 /// Fault to inject. If the step is stopped, the fault is reverted immediately.
@@ -24,6 +24,12 @@ pub struct InjectStep {
 impl InjectStep {
     /// Name of the output with the recovery time. The output is missing if the system has not recovered.
     pub const TIME_TO_RECOVER: &str = "timeToRecoverSeconds";
+    /// Name of the output with the start of the fault.
+    pub const INJECTED_AT: &str = "injectedAt";
+    /// Name of the output with the end of a fault that lasts until it is reverted.
+    pub const REVERTED_AT: &str = "revertedAt";
+    /// Name of the output that says whether the condition in `effect` became true.
+    pub const HAD_EFFECT: &str = "hadEffect";
 
     /// Returns the manifest of the injection without its name.
     pub fn manifest(&self) -> Value {
@@ -32,7 +38,13 @@ impl InjectStep {
 }
 
 impl StepSpec for InjectStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::StartsWorkload;
+    const BEHAVIOR: Behavior = Behavior::workload(Runner::ApiServer, StopBehavior::Revert);
+    const PERMISSIONS: &'static str = "`create`, `get`, `patch`, `delete`, `list` and `watch` on \
+        `failureinjections`, and the permissions for the fault";
+
+    fn injection(&self) -> Option<&Value> {
+        Some(&self.template)
+    }
 
     fn conditions(&self) -> Conditions<'_> {
         Conditions::for_outputs("object")

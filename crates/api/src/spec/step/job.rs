@@ -4,7 +4,7 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{CreatedObject, DeleteAfter, StartBehavior, StepSpec, schema};
+use super::{Behavior, CreatedObject, DeleteAfter, Runner, StepSpec, StopBehavior, schema};
 
 /// Job to run, for steps that need completions, parallelism or a pod failure policy.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -24,7 +24,9 @@ pub struct JobStep {
 }
 
 impl StepSpec for JobStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::StartsWorkload;
+    const BEHAVIOR: Behavior = Behavior::workload(Runner::Pods, StopBehavior::Expire);
+    const PERMISSIONS: &'static str = "`create`, `get`, `patch`, `delete`, `list` and `watch` on `jobs`. To record the exit codes \
+        and logs of failed pods, also `list` on `pods` and `get` on `pods/log`";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

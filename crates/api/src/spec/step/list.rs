@@ -5,15 +5,15 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{ResourceRef, StartBehavior, StepSpec};
+use super::{Behavior, ResourceRef, StepSpec};
 use crate::spec::{phase::MAX_ITEMS, selector};
 
 /// Selection of objects to list.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ListStep {
     /// Role or cluster on which the step acts. Defaults to the operator's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40))]
     pub cluster: Option<String>,
     /// API version of the objects, such as `apps/v1`.
@@ -23,7 +23,6 @@ pub struct ListStep {
     #[schemars(length(min = 1, max = 63))]
     pub kind: String,
     /// Namespace of the objects. Defaults to the namespace of the run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub namespace: Option<String>,
     /// Label selector for the objects. Defaults to all objects of the kind.
@@ -49,7 +48,8 @@ impl ListStep {
 }
 
 impl StepSpec for ListStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::ReadOnly;
+    const BEHAVIOR: Behavior = Behavior::READ;
+    const PERMISSIONS: &'static str = "`list` on the kind of the objects";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

@@ -6,7 +6,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
-use super::{StartBehavior, StepSpec, schema};
+use super::{Behavior, Runner, StepSpec, StopBehavior, schema};
 use crate::{
     Duration,
     spec::{
@@ -60,7 +60,8 @@ impl JsonSchema for LoadStep {
 }
 
 impl StepSpec for LoadStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::StartsWorkload;
+    const BEHAVIOR: Behavior = Behavior::workload(Runner::Engine, StopBehavior::End);
+    const PERMISSIONS: &'static str = "`create`, `get`, `patch` and `delete` on `pods`, and `get` on `pods/log`";
 
     fn templates(&self) -> Value {
         let mut fields = self.0.clone();

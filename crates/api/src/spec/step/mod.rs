@@ -5,6 +5,7 @@
 mod apply;
 mod artifacts;
 mod assert;
+mod behavior;
 mod body;
 mod delete;
 mod http;
@@ -29,6 +30,7 @@ use serde_json::{Value, json};
 pub use apply::ApplyStep;
 pub use artifacts::{Artifacts, DEFAULT_DIRECTORY};
 pub use assert::{AssertStep, Assertion};
+pub use behavior::{Awaits, Behavior, Runner, StartBehavior, StopBehavior};
 pub use body::{Action, StepBody};
 pub use delete::DeleteStep;
 pub use http::{Header, HttpStep, check_target};
@@ -113,12 +115,29 @@ pub const MAX_EXPRESSION_BYTES: u32 = 4_096;
 
 /// Properties of a step kind that are needed to plan a step. `crates/actions/src/steps` contains the code that executes it.
 pub trait StepSpec: Serialize {
-    /// Start behavior of an attempt, unless it depends on the fields of the step.
-    const START_BEHAVIOR: StartBehavior;
+    /// Behavior of an attempt.
+    const BEHAVIOR: Behavior;
+    /// Permissions that the service account of the run needs, in Markdown.
+    const PERMISSIONS: &'static str;
 
-    /// Returns how an attempt starts. For some kinds, it depends on the fields of the step.
-    fn start_behavior(&self) -> StartBehavior {
-        Self::START_BEHAVIOR
+    /// Returns the behavior of an attempt. For some kinds, it depends on the fields of the step.
+    fn behavior(&self) -> Behavior {
+        Self::BEHAVIOR
+    }
+
+    /// Returns the time after which the engine lets an attempt succeed.
+    fn pause(&self) -> Option<crate::Duration> {
+        None
+    }
+
+    /// Returns the spec of the injection that the step creates. Its fields can contain `${...}`.
+    fn injection(&self) -> Option<&Value> {
+        None
+    }
+
+    /// Returns the object that the step deletes.
+    fn deleted_object(&self) -> Option<&ResourceRef> {
+        None
     }
 
     /// Returns the fields that can contain `${...}`. By default, these are all fields.
@@ -157,19 +176,6 @@ pub trait StepSpec: Serialize {
 
     /// Sorts lists whose order has no meaning.
     fn sort_lists(&mut self) {}
-}
-
-/// Consequences of starting an attempt.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StartBehavior {
-    /// The step only reads data. It can start before the attempt is recorded in the status.
-    ReadOnly,
-    /// The request is idempotent, so it is repeated after a crash or a lost response.
-    Repeatable,
-    /// The request must not be repeated, and its response ends the step. If the response is lost, the attempt fails (S14).
-    AtMostOnce,
-    /// The request must not be repeated, and it creates an object that must be stopped later.
-    StartsWorkload,
 }
 
 /// Conditions of a step, each with the name of its field.

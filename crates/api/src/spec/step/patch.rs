@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Conditions, ResourceRef, StartBehavior, StepSpec, schema};
+use super::{Behavior, Conditions, ResourceRef, StartBehavior, StepSpec, schema};
 
 /// Type of a patch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -21,11 +21,11 @@ pub enum PatchType {
 }
 
 /// Patch to apply to an existing object.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PatchStep {
     /// Role or cluster on which the step acts. Defaults to the operator's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40))]
     pub cluster: Option<String>,
     /// Object to patch.
@@ -39,20 +39,21 @@ pub struct PatchStep {
     #[schemars(schema_with = "schema::anything")]
     pub patch: Value,
     /// Subresource to patch, such as `status`. Defaults to the object itself.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub subresource: Option<String>,
 }
 
 impl StepSpec for PatchStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::Repeatable;
+    const BEHAVIOR: Behavior = Behavior::WRITE;
+    const PERMISSIONS: &'static str = "`patch` on the kind of the object, or on its `subresource`";
 
-    fn start_behavior(&self) -> StartBehavior {
-        match self.type_ {
+    fn behavior(&self) -> Behavior {
+        let start = match self.type_ {
             PatchType::Merge | PatchType::Strategic => StartBehavior::Repeatable,
             // The operation `add` would add another item to a list each time.
             PatchType::Json => StartBehavior::AtMostOnce,
-        }
+        };
+        Behavior { start, ..Self::BEHAVIOR }
     }
 
     fn cluster(&self) -> Option<&str> {

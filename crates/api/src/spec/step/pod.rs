@@ -6,9 +6,10 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Artifacts, StartBehavior, StepSpec, schema};
+use super::{Artifacts, Behavior, Runner, StepSpec, StopBehavior, schema};
 
 /// Pod to run. The exit code of its first container determines whether the step succeeds.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
@@ -16,11 +17,9 @@ use super::{Artifacts, StartBehavior, StepSpec, schema};
 )]
 pub struct PodStep {
     /// Role or cluster on which the step acts. Defaults to the operator's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40))]
     pub cluster: Option<String>,
     /// Image of the container. Required, unless the first container in `template` has an image.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub image: Option<String>,
     /// Entrypoint of the container. Defaults to the entrypoint of the image.
@@ -45,7 +44,6 @@ pub struct PodStep {
     pub files: BTreeMap<String, String>,
     /// File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to
     /// `/dev/termination-log`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub outputs_file: Option<String>,
     /// Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
@@ -53,7 +51,6 @@ pub struct PodStep {
     #[schemars(length(max = 16), inner(range(min = 1, max = 127)))]
     pub accepted_exit_codes: Vec<i32>,
     /// Files of the container to store in the object store. Requires `results.objectStore`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub artifacts: Option<Artifacts>,
     /// Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container
     /// and must not replace the step's `image`, `command` or `args`.
@@ -63,7 +60,9 @@ pub struct PodStep {
 }
 
 impl StepSpec for PodStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::StartsWorkload;
+    const BEHAVIOR: Behavior = Behavior::workload(Runner::Pod, StopBehavior::Expire);
+    const PERMISSIONS: &'static str = "`create`, `get`, `patch` and `delete` on `pods`, and `get` on `pods/log`. On \
+        another cluster, also `list` and `watch` on `pods`";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

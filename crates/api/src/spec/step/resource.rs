@@ -4,14 +4,16 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Conditions, CreatedObject, DeleteAfter, MAX_EXPRESSION_BYTES, StartBehavior, StepSpec, schema};
+use super::{
+    Behavior, Conditions, CreatedObject, DeleteAfter, MAX_EXPRESSION_BYTES, Runner, StepSpec, StopBehavior, schema,
+};
 
 /// Object of any kind to create. The step waits until the object meets its success or failure condition.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ResourceStep {
     /// Role or cluster on which the step acts. Defaults to the operator's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40))]
     pub cluster: Option<String>,
     /// Manifest of the object. Without `metadata.name`, each attempt generates a name.
@@ -21,7 +23,6 @@ pub struct ResourceStep {
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub success_condition: String,
     /// CEL condition on `object` under which the step fails.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub failure_condition: Option<String>,
     /// Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops
@@ -31,7 +32,8 @@ pub struct ResourceStep {
 }
 
 impl StepSpec for ResourceStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::StartsWorkload;
+    const BEHAVIOR: Behavior = Behavior::workload(Runner::ApiServer, StopBehavior::Delete);
+    const PERMISSIONS: &'static str = "`create`, `get`, `delete`, `list` and `watch` on the kind of the object";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

@@ -4,7 +4,7 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Conditions, ResourceRef, StartBehavior, StepSpec, default_true, schema};
+use super::{Behavior, Conditions, ResourceRef, StepSpec, default_true, schema};
 
 /// Number of replicas to set on an object.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -25,7 +25,9 @@ pub struct ScaleStep {
 }
 
 impl StepSpec for ScaleStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::Repeatable;
+    const BEHAVIOR: Behavior = Behavior::WRITE;
+    const PERMISSIONS: &'static str = "`patch` on the subresource `scale` of the kind, such as `deployments/scale`. \
+        Also `list` and `watch` on the kind, unless `wait` is `false`";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

@@ -37,6 +37,7 @@ pub enum Scheme {
 }
 
 /// Service to which an API server forwards a request.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HttpService {
@@ -44,7 +45,6 @@ pub struct HttpService {
     #[schemars(length(min = 1, max = 1024))]
     pub name: String,
     /// Namespace of the Service. Defaults to the namespace of the run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub namespace: Option<String>,
     /// Number or name of the Service's port.
@@ -54,7 +54,6 @@ pub struct HttpService {
     #[serde(default, skip_serializing_if = "is_http")]
     pub scheme: Scheme,
     /// Path of the request, such as `/orders?state=open`. Defaults to `/`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 2048))]
     pub path: Option<String>,
 }

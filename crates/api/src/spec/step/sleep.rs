@@ -4,7 +4,7 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{StartBehavior, StepSpec};
+use super::{Behavior, Runner, StepSpec, StopBehavior};
 use crate::Duration;
 
 /// Time to wait.
@@ -15,7 +15,12 @@ pub struct SleepStep {
 }
 
 impl StepSpec for SleepStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::ReadOnly;
+    const BEHAVIOR: Behavior = Behavior { runner: Runner::Engine, stop: StopBehavior::End, ..Behavior::READ };
+    const PERMISSIONS: &'static str = "None";
+
+    fn pause(&self) -> Option<Duration> {
+        Some(self.duration)
+    }
 
     fn templates(&self) -> Value {
         Value::Null

@@ -4,14 +4,14 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Conditions, MAX_EXPRESSION_BYTES, ResourceRef, StartBehavior, StepSpec};
+use super::{Awaits, Behavior, Conditions, MAX_EXPRESSION_BYTES, ResourceRef, StepSpec};
 
 /// Condition on an object to wait for.
+#[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct WaitStep {
     /// Role or cluster on which the step acts. Defaults to the operator's cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40))]
     pub cluster: Option<String>,
     /// Object on which the conditions are evaluated.
@@ -21,13 +21,13 @@ pub struct WaitStep {
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub success_condition: String,
     /// CEL condition on `object` under which the step fails immediately.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub failure_condition: Option<String>,
 }
 
 impl StepSpec for WaitStep {
-    const START_BEHAVIOR: StartBehavior = StartBehavior::ReadOnly;
+    const BEHAVIOR: Behavior = Behavior { awaits: Awaits::State, ..Behavior::READ };
+    const PERMISSIONS: &'static str = "`list` and `watch` on the kind of the object";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

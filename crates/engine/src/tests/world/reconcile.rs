@@ -221,7 +221,7 @@ impl World {
         assert!(target.as_ref().is_none_or(|it| !self.is_unreachable(it)), "{key:?} started on an unreachable cluster");
         let repeated = self.started_steps.iter().any(|(started, _)| started == key);
         assert!(
-            !repeated || step_plan.action.start_behavior() != StartBehavior::AtMostOnce,
+            !repeated || step_plan.action.behavior().start != StartBehavior::AtMostOnce,
             "S14: {key:?} was repeated"
         );
         self.started_steps.push((key.clone(), target.clone()));

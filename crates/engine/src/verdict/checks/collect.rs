@@ -187,9 +187,7 @@ fn is_missing(selector: &str, output: &str, cycle: &SectionStatus) -> bool {
     let is_lost = |step: &StepStatus| match step.state {
         // The measurements have a bound for an unknown recovery, unless the phase ended first.
         _ if output == InjectStep::TIME_TO_RECOVER => {
-            step.state == StepState::Succeeded
-                && step.stop_requested_at.is_some()
-                && step.outputs.contains_key("injectedAt")
+            step.state == StepState::Succeeded && step.stop_requested_at.is_some() && step.fault().is_some()
         }
         // A background step also succeeds if it was killed before it wrote its outputs.
         StepState::Succeeded => !is_returned(&step.name) || step.exit_code.is_some_and(|code| code != 0),

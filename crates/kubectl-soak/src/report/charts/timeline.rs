@@ -62,7 +62,7 @@ fn injection_mark(phase: &PhaseRecord, step: &StepRecord) -> Option<Mark> {
         Some(OutputValue::Text(text)) => Some(text.as_str()),
         _ => None,
     };
-    let from = step.outputs.get("injectedAt").and_then(OutputValue::as_time).or(step.running_at).or(step.started_at)?;
+    let from = step.fault().map(|fault| fault.injected_at).or(step.running_at).or(step.started_at)?;
     let active = step.outputs.get("activeSeconds").and_then(OutputValue::as_number);
     #[expect(clippy::cast_possible_truncation, reason = "overflowing values are saturated")]
     let active = active.and_then(|seconds| TimeDelta::try_milliseconds((seconds * 1_000.0) as i64));

@@ -6,7 +6,7 @@ mod state;
 
 use std::{
     collections::HashMap,
-    sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
     time::Duration,
 };
 
@@ -27,7 +27,8 @@ use super::{
     watch_loop::{WatchSelector, watch_objects},
 };
 use soak_limits::{
-    fair::{self, FairPermit, FairSemaphore, NAMESPACE},
+    LIMITS,
+    fair::{self, FairPermit, NAMESPACE},
     memory::CacheMemory,
 };
 use state::WatchState;
@@ -39,12 +40,8 @@ pub use state::Lookup;
 const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// Time in which a watch must report a write of the operator. Otherwise, it has lost an event or its connection, and is restarted.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum number of watches on all clusters together. Each watch needs a connection.
-const MAX_WATCHES: usize = 1_024;
 /// Number of objects in a page of a list from the operator's cluster. After a restart, steps wait until all pages are read.
 const OPERATOR_CLUSTER_PAGE_SIZE: u32 = 128;
-
-static WATCH_PERMITS: LazyLock<FairSemaphore> = LazyLock::new(|| FairSemaphore::new(MAX_WATCHES));
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct WatchKey {
@@ -146,9 +143,9 @@ impl Watches {
         let mut shared = lock(&self.inner.watches);
         let key = shared.get_key_value(&key).map_or_else(|| Arc::new(key.clone()), |(known, _)| known.clone());
         let is_new = !shared.contains_key(&key);
-        let permit = is_new.then(|| WATCH_PERMITS.try_acquire(&account.namespace)).flatten();
+        let permit = is_new.then(|| LIMITS.watches.try_acquire(&account.namespace)).flatten();
         if is_new && permit.is_none() {
-            let message = format!("too many watches are open; namespaces share {MAX_WATCHES}");
+            let message = format!("too many watches are open; namespaces share {}", LIMITS.watches.capacity());
             return Err(ApiFailure::definite(Class::Transient, message));
         }
         let watch = shared.entry(key.clone()).or_insert_with(|| {
