@@ -281,6 +281,13 @@ pub async fn install_crds(client: &Client) {
     policies.patch(name, &parameters, &Patch::Apply(&policy)).await.unwrap();
     let bindings: Api<ValidatingAdmissionPolicyBinding> = Api::all(client.clone());
     bindings.patch(name, &parameters, &Patch::Apply(&binding)).await.unwrap();
+    let runs: Api<SoakRun> = Api::namespaced(client.clone(), "default");
+    let invalid = SoakRun::new("invalid", serde_json::from_value(json!({"serviceAccountName": "soak"})).unwrap());
+    wait_for("the enforcement of the admission policy", || async {
+        let error = runs.create(&PostParams { dry_run: true, field_manager: None }, &invalid).await.err()?;
+        error.to_string().contains("cycles or duration is required").then_some(())
+    })
+    .await;
 }
 
 /// Operator process of one test.

@@ -1,7 +1,7 @@
-//! Admission policy that prevents changes of the specs of runs and injections.
+//! Admission policy that validates the specs of runs, and prevents changes of the specs of runs and injections.
 //!
-//! The API server would also evaluate validation rules of the schema for each write of a status, and copy the whole schema for each field
-//! in a rule. The policy evaluates only changes of a spec.
+//! The API server would also evaluate validation rules of the schema for each write of a status or a finalizer. The policy evaluates only
+//! new and changed specs.
 
 use std::collections::BTreeSet;
 
@@ -12,6 +12,11 @@ use super::{FailureInjection, SoakRun, names::GROUP};
 
 /// Fields of a spec that can be changed at any time. If `rerunToken` changes, all other fields can change too.
 const CHANGEABLE: [&str; 5] = ["abort", "rerunToken", "resumeToken", "suspend", "ttlAfterFinished"];
+
+/// Keyword of the CEL rules in a schema.
+const RULES: &str = "x-kubernetes-validations";
+/// Maximum length of the message about an invalid spec. The API server would replace a much longer one.
+const MAX_MESSAGE: usize = 2_048;
 
 /// Returns the admission policy for runs and injections and its binding. Both have the name of the runs' CRD.
 ///
@@ -30,6 +35,15 @@ pub fn admission() -> [Value; 2] {
         old_empty = empty(&old),
     );
     let rerun = |object: &str| value(object, "'rerunToken'");
+    // Each expression has its own limit of cost, so the sections with steps get separate variables.
+    let spec = &crate::crds_with_rules()[0]["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
+    let mut problems = problems(spec, "object.spec", "'spec'", 0);
+    let mut variables = vec![json!({"name": "changed", "expression": changed})];
+    for (number, expression) in problems.iter_mut().enumerate() {
+        variables.push(json!({"name": format!("problems{number}"), "expression": expression}));
+        *expression = format!("variables.problems{number}");
+    }
+    variables.push(json!({"name": "problems", "expression": problems.join(" + ")}));
     let policy = json!({
         "apiVersion": "admissionregistration.k8s.io/v1",
         "kind": "ValidatingAdmissionPolicy",
@@ -45,13 +59,18 @@ pub fn admission() -> [Value; 2] {
                     "apiGroups": [GROUP],
                     "apiVersions": ["*"],
                     "resources": [SoakRun::plural(&()), FailureInjection::plural(&())],
-                    "operations": ["UPDATE"],
+                    "operations": ["CREATE", "UPDATE"],
                     "scope": "*",
                 }],
             },
-            "variables": [{"name": "changed", "expression": changed}],
+            "matchConditions": [{"name": "spec-is-new", "expression": "oldObject == null || object.spec != oldObject.spec"}],
+            "variables": variables,
             "validations": [{
-                "expression": format!("{} != {} || variables.changed.size() == 0", rerun("object"), rerun("oldObject")),
+                "expression": "object.kind != 'SoakRun' || variables.problems == ''",
+                "messageExpression": format!("variables.problems.substring(2, size(variables.problems) < {MAX_MESSAGE} ? size(variables.problems) : {MAX_MESSAGE})"),
+                "reason": "Invalid",
+            }, {
+                "expression": format!("oldObject == null || {} != {} || variables.changed.size() == 0", rerun("object"), rerun("oldObject")),
                 "messageExpression": concat!(
                     "'spec.' + variables.changed.join(', spec.') + (object.kind == 'FailureInjection' ? ",
                     "': only abort and ttlAfterFinished can be changed; create another injection instead' : ",
@@ -71,6 +90,44 @@ pub fn admission() -> [Value; 2] {
     [policy, binding]
 }
 
+/// Translates the rules of a schema. Each returned expression is empty if its rules hold, and otherwise has `; FIELD: MESSAGE` for each
+/// problem. `value` and `path` are the expressions for the value and its field, and `depth` is the number of lists around it.
+fn problems(schema: &Value, value: &str, path: &str, depth: usize) -> Vec<String> {
+    let mut problems = Vec::new();
+    // A rule can rely on the earlier rules of its value, such as the format of a duration.
+    let rules = schema[RULES].as_array().into_iter().flatten().rfold("''".to_owned(), |others, rule| {
+        let condition = rule["rule"].as_str().unwrap_or_default().replace("self", value);
+        format!("(!({condition}) ? '; ' + {path} + ': ' + {} : {others})", rule["message"])
+    });
+    problems.extend(schema.get(RULES).map(|_| rules));
+    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+        let nested = self::problems(field, &format!("{value}['{name}']"), &format!("{path} + '.{name}'"), depth);
+        problems.extend((!nested.is_empty()).then(|| format!("('{name}' in {value} ? {} : '')", nested.join(" + "))));
+    }
+    if let Some((items, count)) = schema.get("items").zip(schema["maxItems"].as_u64()) {
+        let (index, item) = (format!("i{depth}"), format!("item{depth}"));
+        let nested =
+            self::problems(items, &item, &format!("{path} + '[' + string({index}) + ']'"), depth + 1).join(" + ");
+        // The CEL of older API servers has no loop with an index.
+        let indexes = format!("{}.filter({index}, {index} < size({value}))", Value::from_iter(0..count));
+        let each = format!("{indexes}.map({index}, [{value}[{index}]].map({item}, {nested})[0]).join('')");
+        problems.extend((!nested.is_empty()).then_some(each));
+    }
+    problems.iter().map(|problem| problem.replace("' + '", "")).collect()
+}
+
+/// Removes the CEL rules from a schema.
+pub(crate) fn remove_rules(schema: &mut Value) {
+    match schema {
+        Value::Object(fields) => {
+            fields.remove(RULES);
+            fields.values_mut().for_each(remove_rules);
+        }
+        Value::Array(items) => items.iter_mut().for_each(remove_rules),
+        _ => {}
+    }
+}
+
 /// Returns all fields of the specs that can't be changed, as the schemas define them. A field that only one of the kinds has is never
 /// set in the other.
 fn fixed_fields() -> BTreeSet<String> {
@@ -87,6 +144,13 @@ fn fixed_fields() -> BTreeSet<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn policy_has_each_rule_that_crd_lacks() {
+        let count = |value: &Value, text: &str| value.to_string().matches(text).count();
+        assert_eq!(count(&crate::crds()[0], RULES), 0);
+        assert_eq!(count(&admission()[0], "? '; spec"), count(&crate::crds_with_rules()[0], r#""rule":"#));
+    }
 
     #[test]
     fn only_fields_that_control_a_run_can_change() {

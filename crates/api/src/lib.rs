@@ -1,7 +1,9 @@
 //! Custom resources of the API group `soak.dev`, and the records that other programs read.
 //!
 //! The CRDs are generated from these types. Doc comments become the descriptions that `kubectl explain` shows, and validation rules
-//! run in the API server. This crate does no I/O.
+//! run in the API server.
+//!
+//! This crate may use `soak-analysis`. It does no I/O and reads no clock.
 
 #![warn(missing_docs)]
 
@@ -31,10 +33,17 @@ pub use spec::step::StepBody;
 pub use status::condition::{Condition, ConditionStatus};
 pub use status::injection::FailureInjectionStatus;
 
-/// Returns the custom resource definitions as JSON.
+/// Returns the custom resource definitions to install, as JSON. The CEL rules of runs are in the [`admission`](fn@admission) policy instead.
+pub fn crds() -> Vec<serde_json::Value> {
+    let mut crds = crds_with_rules();
+    admission::remove_rules(&mut crds[0]);
+    crds
+}
+
+/// Returns the custom resource definitions with all rules, for a validation without a cluster. That of runs is the first.
 ///
 /// The API server warns about number formats that it doesn't know, such as `uint32`, so they are removed.
-pub fn crds() -> Vec<serde_json::Value> {
+pub fn crds_with_rules() -> Vec<serde_json::Value> {
     use kube::CustomResourceExt;
     [SoakRun::crd(), FailureInjection::crd(), SoakSchedule::crd(), SoakTemplate::crd()]
         .into_iter()

@@ -172,6 +172,10 @@ fn classify_response(status: &Status) -> ApiFailure {
     if text.contains("failed calling webhook") || text.contains("failed to call webhook") {
         return definite(Class::WebhookUnavailable);
     }
+    // The operator's own policy stands for the schema of runs.
+    if status.code == 422 && text.contains("ValidatingAdmissionPolicy 'soakruns.soak.dev'") {
+        return definite(Class::Invalid);
+    }
     if text.contains("admission webhook") && text.contains("denied the request")
         || text.contains("ValidatingAdmissionPolicy")
     {
