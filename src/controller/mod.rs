@@ -1,44 +1,38 @@
 //! Controllers, which do the I/O around the engine: they observe the cluster, ask the engine for a decision, write the
 //! status and perform the requested effects.
+//!
+//! Each kind of resource has a folder, and all share the [`driver`]. This file connects them. It may use the telemetry, but not the process.
 
 mod driver;
 mod injection;
 mod run;
 mod schedule;
 mod template;
+#[cfg(test)]
+mod test_operator;
 pub(crate) mod watched;
 
-use std::{
-    collections::{BTreeMap, HashSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::sync::Arc;
 
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use kube::{
-    Client, Resource, ResourceExt,
+    Client,
     runtime::{
         WatchStreamExt,
-        reflector::{self, ObjectRef, Store},
-        watcher::Event,
+        reflector::{self, ObjectRef},
     },
 };
 use tokio::task::JoinSet;
 use tracing::{info, warn};
 
 use crate::telemetry::{Health, Metrics};
-use driver::wakeups::Wakeups;
-use soak_api::{FailureInjection, SoakRun, checkpoint::RunPhase, limits::MAX_TREE};
-use soak_limits::fair::FairPermit;
-use soak_net::cluster::{Cluster, WakeupKind, client::Account, connections::Clusters, success_cache::SuccessCache};
+use driver::{ControllerContext, wakeups::Wakeups};
+use run::{context::RunContext, gauges};
+use soak_api::{FailureInjection, SoakRun};
+use soak_net::cluster::{Cluster, WakeupKind, connections::Clusters, success_cache::SuccessCache};
 
-pub use watched::cached_object::Cached;
-pub use watched::cached_run::CachedRun;
-
-/// Readiness check that passes when the caches of runs and pods are complete.
-pub const CACHES: &str = "caches";
-/// Interval between two updates of the gauges that cover all runs.
-const GAUGE_INTERVAL: Duration = Duration::from_secs(5);
+pub use run::gauges::CACHES;
+pub use watched::{Cached, run::CachedRun};
 
 /// Settings of the operator process.
 #[derive(Clone, Debug)]
@@ -63,30 +57,9 @@ pub struct OperatorSettings {
     pub faults: soak_actions::faults::FaultSettings,
 }
 
-/// State that all controllers share.
-pub(crate) struct ControllerContext {
-    client: Client,
-    clusters: Clusters,
-    mutex_waiters: run::mutex::MutexWaiters,
-    plans: run::prepare::plans::PlanCache,
-    /// Digests of specs that were recently validated, with the service account of the validation.
-    accepted_specs: SuccessCache<(String, Account)>,
-    definitions: run::prepare::definitions::DefinitionCache,
-    stores: run::results::stores::Stores,
-    redactors: run::results::redaction::Redactors,
-    caches: driver::Caches<run::cache::RunCache>,
-    events: driver::events::EventRecorder,
-    metrics: Metrics,
-    health: Health,
-    traces: Option<crate::telemetry::Traces>,
-    wakeups: Wakeups<SoakRun>,
-    kubernetes_version: parking_lot::Mutex<String>,
-    step_settings: soak_actions::steps::StepSettings,
-}
-
 /// Connected operator. Call [`Operator::run`] to start its controllers.
 pub struct Operator {
-    ctx: Arc<ControllerContext>,
+    ctx: Arc<RunContext>,
     injection_wakeups: Wakeups<FailureInjection>,
     settings: OperatorSettings,
 }
@@ -116,8 +89,16 @@ impl Operator {
             restarts.record_watch_restart(kind);
         });
         let own = Cluster::start(&client, settings.namespace.as_deref(), &wake_run, &restarted);
-        let ctx = ControllerContext {
+        let controller = ControllerContext {
             clusters: Clusters::new(own, wake_run, restarted, settings.networks.clone()),
+            events: driver::events::EventRecorder::start(&client, settings.instance.clone()),
+            client: client.clone(),
+            metrics,
+            health,
+        };
+        let ctx = RunContext {
+            controller,
+            recent_starts: run::results::provenance::RecentStarts::default(),
             mutex_waiters: run::mutex::MutexWaiters::default(),
             plans: run::prepare::plans::PlanCache::new(),
             accepted_specs: SuccessCache::default(),
@@ -125,11 +106,7 @@ impl Operator {
             stores: run::results::stores::Stores::new(client.clone(), settings.stores.clone()),
             redactors: run::results::redaction::Redactors::default(),
             caches: driver::Caches::default(),
-            events: driver::events::EventRecorder::start(&client, settings.instance.clone()),
             kubernetes_version: version.git_version.into(),
-            client,
-            metrics,
-            health,
             traces: settings.traces.clone(),
             wakeups,
             step_settings: soak_actions::steps::StepSettings {
@@ -151,9 +128,9 @@ impl Operator {
             .clone()
             .stream()
             .map(|run| ObjectRef::<CachedRun>::new(&run.name).within(run.namespace.as_deref().unwrap_or_default()));
-        let specs = watched::cached_run::SpecPool::default();
+        let specs = watched::run::SpecPool::default();
         let (store, writer) = reflector::store();
-        let watched = driver::watch::watch(ctx.client.clone(), settings.namespace.as_deref());
+        let watched = driver::watch::watch(ctx.controller.client.clone(), settings.namespace.as_deref());
         let mut reserve_memory = watched::content::reserve_memory(&store);
         let keep = move |run: &mut CachedRun| {
             reserve_memory(run);
@@ -161,10 +138,10 @@ impl Operator {
         };
         let watched = watched.modify(keep).reflect(writer);
         let owned = schedule::OwnedRuns::default();
-        let (followed, metrics, known) = (owned.clone(), ctx.metrics.clone(), store.clone());
+        let (followed, metrics, known) = (owned.clone(), ctx.controller.metrics.clone(), store.clone());
         let watched = watched.inspect_ok(move |event| {
             followed.handle_event(event);
-            remove_deleted_series(&metrics, event, &known);
+            gauges::remove_deleted_series(&metrics, event, &known);
         });
         // Each controller has its own task, so that a flood of events for one kind doesn't delay the others.
         let mut controllers = JoinSet::new();
@@ -175,10 +152,10 @@ impl Operator {
             injection_wakeups,
             shutdown.clone(),
         ));
-        controllers.spawn(schedule::run(ctx.clone(), settings.namespace.clone(), owned, shutdown.clone()));
-        controllers.spawn(template::run(ctx.clone(), settings.namespace, shutdown.clone()));
-        let gauges = tokio::spawn(update_run_gauges(store.clone(), ctx.clone()));
-        let (pods, shared) = (ctx.clusters.operator_cluster().pods.clone(), ctx.clone());
+        controllers.spawn(schedule::run(ctx.controller.clone(), settings.namespace.clone(), owned, shutdown.clone()));
+        controllers.spawn(template::run(ctx.controller.clone(), settings.namespace, shutdown.clone()));
+        let gauges = tokio::spawn(gauges::update_run_gauges(store.clone(), ctx.clone()));
+        let (pods, shared) = (ctx.controller.clusters.operator_cluster().pods.clone(), ctx.clone());
         let heartbeat =
             tokio::spawn(pods.detect_interruptions(move |version| *shared.kubernetes_version.lock() = version));
         let controller = run::RunController::new(ctx, settings.concurrency);
@@ -187,66 +164,5 @@ impl Operator {
         gauges.abort();
         heartbeat.abort();
         info!("all reconciles have finished");
-    }
-}
-
-/// Removes the metrics of a deleted run, so that a new run with the same name doesn't continue them.
-fn remove_deleted_series(metrics: &Metrics, event: &Event<CachedRun>, store: &Store<CachedRun>) {
-    let deleted = match event {
-        Event::Delete(run) => run,
-        // The run was replaced while the watch was interrupted.
-        Event::InitApply(run) if store.get(&ObjectRef::from_obj(run)).is_some_and(|old| old.uid() != run.uid()) => run,
-        _ => return,
-    };
-    metrics.remove_run(&deleted.namespace().unwrap_or_default(), &deleted.name_any());
-}
-
-/// Waits for the memory of a spec. A spec that is too large isn't parsed, but its text may be read.
-async fn acquire_spec_memory(namespace: &str, bytes: usize) -> FairPermit {
-    soak_limits::memory::acquire(namespace, bytes.min(MAX_TREE)).await
-}
-
-/// Reconciles all active runs, because the API server responds again. Otherwise they would wait for up to a minute.
-fn requeue_active_runs(store: &Store<CachedRun>, ctx: &ControllerContext) {
-    for run in store.state().iter().filter(|run| !run.phase().is_final()) {
-        ctx.caches.get(run.meta().uid.as_deref().unwrap_or_default()).clear_all_backoffs();
-        let metadata = run.meta();
-        let run = ObjectRef::new(metadata.name.as_deref().unwrap_or_default());
-        ctx.wakeups.add(run.within(metadata.namespace.as_deref().unwrap_or_default()));
-    }
-}
-
-/// Updates the readiness and the metrics that cover all runs, and removes the state of deleted runs.
-async fn update_run_gauges(store: Store<CachedRun>, ctx: Arc<ControllerContext>) {
-    let mut ticks = tokio::time::interval(GAUGE_INTERVAL);
-    let mut is_synced = false;
-    let mut recoveries = ctx.clusters.operator_cluster().pods.subscribe_to_recoveries();
-    loop {
-        tokio::select! {
-            _ = ticks.tick() => {}
-            Ok(()) = recoveries.changed() => requeue_active_runs(&store, &ctx),
-        }
-        ctx.health.tick();
-        is_synced = is_synced || futures::FutureExt::now_or_never(store.wait_until_ready()).is_some();
-        ctx.health.set_ready(CACHES, is_synced && ctx.clusters.operator_cluster().pods.is_synced());
-        let mut counts: BTreeMap<&'static str, u64> = RunPhase::ALL.iter().map(|phase| (phase.as_str(), 0)).collect();
-        // A task can recreate the state of a deleted run. The keys are read before the runs, so that a new run keeps its cache.
-        let cached: Vec<String> = ctx.caches.0.lock().keys().cloned().collect();
-        let runs = store.state();
-        for run in &runs {
-            *counts.entry(run.phase().as_str()).or_default() += 1;
-            // A sample that changes no alert causes no reconcile.
-            let cache = run.meta().uid.as_ref().and_then(|uid| ctx.caches.0.lock().get(uid).cloned());
-            if let Some(samples) = cache.and_then(|cache| cache.latest_samples()) {
-                ctx.metrics.set_monitors(&run.namespace().unwrap_or_default(), &run.name_any(), &samples);
-            }
-        }
-        ctx.metrics.set_runs(&counts);
-        if is_synced {
-            let uids: HashSet<_> = runs.iter().filter_map(|run| run.meta().uid.as_deref()).collect();
-            cached.iter().filter(|uid| !uids.contains(uid.as_str())).for_each(|uid| ctx.caches.remove(uid));
-            ctx.mutex_waiters.retain(|uid| uids.contains(uid));
-            ctx.metrics.retain_runs(|namespace, name| store.get(&ObjectRef::new(name).within(namespace)).is_some());
-        }
     }
 }

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::controller::watched::cached_run;
+use crate::controller::watched::metadata;
 use soak_api::{
     Condition, ConditionStatus, FailureInjection, SoakRun, SoakSchedule,
     names::{FINALIZER, OPERATOR_FIELD_MANAGER, condition_type},
@@ -34,7 +34,7 @@ const QUIET_TIME: Duration = Duration::from_secs(15);
 /// fields, because these repeat the nesting of the spec.
 #[derive(Clone, Debug, Deserialize)]
 struct Item {
-    #[serde(deserialize_with = "cached_run::metadata")]
+    #[serde(deserialize_with = "metadata::metadata")]
     metadata: ObjectMeta,
     #[serde(default)]
     spec: SpecFields,

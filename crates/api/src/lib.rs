@@ -13,6 +13,7 @@ pub mod duration;
 pub mod format;
 pub mod limits;
 pub mod names;
+pub mod outages;
 pub mod records;
 pub mod spec;
 pub mod status;

@@ -147,12 +147,12 @@ impl<'a> Context<'a> {
 
     /// Returns the time until which observations can be older than an outage of the API server, unless it has passed.
     fn outdated_until(&self) -> Option<DateTime<Utc>> {
-        self.observations.interrupted_at.map(|at| at + CATCH_UP_TIME).filter(|until| *until > self.now)
+        self.observations.outages.ended_at().map(|at| at + CATCH_UP_TIME).filter(|until| *until > self.now)
     }
 
     /// Returns the time at which the latest restart of the operator, or the latest outage of its API server, ended.
     fn resumed_at(&self) -> Option<DateTime<Utc>> {
-        self.observations.since.max(self.observations.interrupted_at)
+        self.observations.since.max(self.observations.outages.ended_at())
     }
 
     /// Counts conditions that are about to be evaluated. Returns false if the next decision must evaluate them.

@@ -11,6 +11,7 @@ use std::{
 };
 
 use chrono::{DateTime, TimeDelta, Utc};
+use soak_api::outages::Outages;
 
 /// Time that a step of the system clock must last before it counts.
 const CONFIRMATION: Duration = Duration::from_mins(1);
@@ -41,16 +42,16 @@ pub async fn detect_pauses() {
     }
 }
 
-/// Returns the end of the latest pause. A forward step of the system clock also counts as a pause.
-pub fn resumed_at() -> Option<DateTime<Utc>> {
+/// Returns the pauses of the process. A forward step of the system clock also counts as a pause.
+pub fn pauses() -> Outages {
     let mut clock = lock();
     clock.read(Utc::now(), Instant::now());
-    clock.resumed_at
+    clock.pauses.clone()
 }
 
 /// Returns whether the process was paused after `at`. A duration or a timeout that started at `at` then says nothing about a server.
 pub fn was_paused_since(at: DateTime<Utc>) -> bool {
-    resumed_at() > Some(at)
+    pauses().ended_at() > Some(at)
 }
 
 /// Returns the time from now until `at`, which is a millisecond if `at` has passed.
@@ -66,12 +67,12 @@ struct Clock {
     step: Option<(TimeDelta, Instant)>,
     /// Result of the latest read. `None` until [`detect_pauses`] runs.
     read_at: Option<DateTime<Utc>>,
-    resumed_at: Option<DateTime<Utc>>,
+    pauses: Outages,
 }
 
 impl Clock {
     const fn new(system: DateTime<Utc>, at: Instant) -> Self {
-        Self { origin: system, since: at, step: None, read_at: None, resumed_at: None }
+        Self { origin: system, since: at, step: None, read_at: None, pauses: Outages::new() }
     }
 
     /// Returns the time at `at`, when the system clock shows `system`.
@@ -79,8 +80,10 @@ impl Clock {
         let time = self.convert(system, at);
         if let Some(previous) = self.read_at {
             self.read_at = Some(time);
-            // After a backward step, an earlier pause must not end in the future.
-            self.resumed_at = if time - previous > MIN_PAUSE { Some(time) } else { self.resumed_at.min(Some(time)) };
+            self.pauses.remove_future(time);
+            if time - previous > MIN_PAUSE {
+                self.pauses.add(previous..time);
+            }
         }
         time
     }
@@ -143,7 +146,7 @@ mod tests {
         for (seconds, expected) in [(4, None), (8, None), (14, Some(14)), (15, Some(14))] {
             let elapsed = Duration::from_secs(seconds);
             clock.read(start + elapsed, began + elapsed);
-            assert_eq!(clock.resumed_at.map(|at| at.timestamp()), expected);
+            assert_eq!(clock.pauses.ended_at().map(|at| at.timestamp()), expected);
         }
     }
 }

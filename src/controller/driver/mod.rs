@@ -1,10 +1,14 @@
 //! Driver that the controllers of all kinds share. It reconciles the objects that have changed or that requested it, and
 //! handles errors and conflicts.
 //!
-//! This folder knows no kind of resource, and may use no controller.
+//! A controller implements two traits: [`Reconciler`] admits a reconcile and parses the object, and [`machine::Machine`] has the steps of
+//! the loop that observes, decides, writes and performs.
+//!
+//! This folder may use [`watched`](super::watched) and the telemetry, but no controller.
 
 pub(crate) mod backoff;
 pub(crate) mod events;
+pub(crate) mod machine;
 pub(crate) mod queue;
 pub(crate) mod wakeups;
 pub(crate) mod watch;
@@ -19,11 +23,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chrono::{DateTime, Utc};
 use futures::{FutureExt, Stream, TryStreamExt, stream};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{
-    Api, Resource,
+    Api, Client, Resource,
     runtime::{
         reflector::{ObjectRef, Store},
         watcher::{self, Event},
@@ -32,20 +35,23 @@ use kube::{
 use parking_lot::Mutex;
 use tracing::warn;
 
-use super::{
-    ControllerContext,
-    watched::content::{self, CachedObject},
+use super::watched::content;
+use crate::{
+    controller::watched::{Cached, Watched},
+    telemetry::{ErrorClass, Health, Metrics},
 };
-use crate::telemetry::{ErrorClass, StatusWrite};
 use backoff::Backoff;
 use queue::{Action, Requests};
-use soak_api::{names::event, text};
+use soak_api::{names::event, outages::Outages, text};
 use soak_limits::{
     clock,
     fair::{self, FairPermit},
     memory::OutOfMemory,
 };
-use soak_net::cluster::error::{Class, classify};
+use soak_net::cluster::{
+    connections::Clusters,
+    error::{Class, classify},
+};
 use soak_plan::{ObjectEvent, ObjectEventType};
 use soak_store::StoreError;
 use watch::changed_objects;
@@ -58,17 +64,27 @@ const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const TASK_GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// Maximum length of the error for an invalid object, in bytes.
 const MAX_ERROR: usize = 1_024;
-/// Time without a successful status write that counts as an outage. A server whose storage is full still responds to other requests.
+/// Time without a successful write after which the operator's view is outdated. A server whose storage is full still answers other requests.
 const MAX_WRITE_DELAY: Duration = Duration::from_secs(5);
 /// Maximum delay after a failed request. Only a retry shows that the API server accepts writes again.
 const MAX_REQUEST_BACKOFF: Duration = Duration::from_secs(4);
 /// Delays after conflicts.
 const CONFLICT_BACKOFF: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(3) };
 
+/// State that all controllers share. Clones share it too.
+#[derive(Clone)]
+pub(crate) struct ControllerContext {
+    pub(super) client: Client,
+    pub(super) clusters: Clusters,
+    pub(super) events: events::EventRecorder,
+    pub(super) metrics: Metrics,
+    pub(super) health: Health,
+}
+
 /// Controller of one kind of resource.
 pub(super) trait Reconciler: Send + Sync + 'static {
-    /// Object as the watch returns it.
-    type Object: CachedObject;
+    /// Kind of the objects.
+    type Kind: Watched;
     /// Observations about one object that are kept between its reconciles. Losing them costs time, never correctness.
     type Cache: AsRef<ReconcileFailures> + Default + Send + Sync + 'static;
 
@@ -82,18 +98,18 @@ pub(super) trait Reconciler: Send + Sync + 'static {
 
     /// Waits until the object can be reconciled without using more than the share of its namespace. Returns an error if it should try
     /// again later.
-    fn acquire_turn(&self, object: &Self::Object) -> impl Future<Output = Result<Turn, ReconcileError>> + Send;
+    fn acquire_turn(&self, object: &Cached<Self::Kind>) -> impl Future<Output = Result<Turn, ReconcileError>> + Send;
 
     /// Brings the object closer to the state that its spec describes.
     fn reconcile(
         &self,
-        object: &Self::Object,
+        object: &Cached<Self::Kind>,
         cache: &Arc<Self::Cache>,
     ) -> impl Future<Output = Result<Action, ReconcileError>> + Send;
 
     /// Caches the object that the API server returned after a conflict, because the watch can be interrupted. Returns whether the next
     /// reconcile uses that object.
-    fn record_conflict(_cache: &Self::Cache, _stored: Self::Object) -> bool {
+    fn record_conflict(_cache: &Self::Cache, _stored: Cached<Self::Kind>) -> bool {
         false
     }
 
@@ -154,14 +170,14 @@ struct Counts {
     backoff: Option<(Instant, Option<String>)>,
     /// Time at which the operator started trying to write the status.
     writing_since: Option<Instant>,
-    interrupted_at: Option<DateTime<Utc>>,
+    outages: Outages,
 }
 
 impl ReconcileFailures {
     /// Ends the backoff, because a request succeeded or a server responds again.
     pub(super) fn clear(&self) {
-        let interrupted_at = self.interrupted_at();
-        *self.0.lock() = Counts { interrupted_at, ..Counts::default() };
+        let outages = self.outages();
+        *self.0.lock() = Counts { outages, ..Counts::default() };
     }
 
     /// Returns whether a reconcile has failed since the last success.
@@ -174,11 +190,15 @@ impl ReconcileFailures {
         self.0.lock().writing_since.get_or_insert(at);
     }
 
-    /// Returns the end of the latest period in which the operator could not write the status.
-    pub(super) fn interrupted_at(&self) -> Option<DateTime<Utc>> {
+    /// Returns the periods in which the writes of the object failed.
+    pub(super) fn outages(&self) -> Outages {
         let counts = self.0.lock();
-        let is_delayed = counts.writing_since.is_some_and(|since| since.elapsed() >= MAX_WRITE_DELAY);
-        is_delayed.then(clock::now).or(counts.interrupted_at)
+        let mut outages = counts.outages.clone();
+        if let Some(delay) = counts.writing_since.map(|since| since.elapsed()).filter(|it| *it >= MAX_WRITE_DELAY) {
+            let now = clock::now();
+            if counts.errors > 0 { outages.add(now - delay..now) } else { outages.add_slow_answer(now - delay..now) }
+        }
+        outages
     }
 
     fn record_error(&self, metadata: &ObjectMeta, backoff: Backoff) -> Duration {
@@ -207,16 +227,16 @@ impl ReconcileFailures {
 
 struct Driver<R: Reconciler> {
     reconciler: Arc<R>,
-    store: Store<R::Object>,
+    store: Store<Cached<R::Kind>>,
 }
 
 /// Reconciles objects until `shutdown` completes. `store` already contains the events of `watched`, and `wakeups`
 /// requests further reconciles.
 pub(super) async fn run<R: Reconciler>(
     reconciler: Arc<R>,
-    store: Store<R::Object>,
-    watched: impl Stream<Item = watcher::Result<Event<R::Object>>> + Send + 'static,
-    wakeups: impl Stream<Item = ObjectRef<R::Object>> + Send + 'static,
+    store: Store<Cached<R::Kind>>,
+    watched: impl Stream<Item = watcher::Result<Event<Cached<R::Kind>>>> + Send + 'static,
+    wakeups: impl Stream<Item = ObjectRef<Cached<R::Kind>>> + Send + 'static,
     shutdown: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
     let (this, known) = (reconciler.clone(), store.clone());
@@ -246,7 +266,7 @@ fn remove_caches<K: Resource<DynamicType = ()> + Clone + 'static, C: Default>(
 
 impl<R: Reconciler> Driver<R> {
     /// Reconciles an object if it exists. Returns the time of the next reconcile.
-    async fn handle(self: Arc<Self>, reference: ObjectRef<R::Object>, requests: Requests) -> Action {
+    async fn handle(self: Arc<Self>, reference: ObjectRef<Cached<R::Kind>>, requests: Requests) -> Action {
         let Some(mut object) = self.store.get(&reference) else { return Action::AwaitChange };
         let result = match self.wait_for_turn(&mut object, &requests).await {
             // Boxed, because thousands of tasks can wait for their turn.
@@ -260,7 +280,7 @@ impl<R: Reconciler> Driver<R> {
     /// Waits for a turn, and replaces the object with its latest version. Returns `None` if the object was deleted.
     async fn wait_for_turn(
         &self,
-        object: &mut Arc<R::Object>,
+        object: &mut Arc<Cached<R::Kind>>,
         requests: &Requests,
     ) -> Result<Option<Turn>, ReconcileError> {
         loop {
@@ -279,7 +299,7 @@ impl<R: Reconciler> Driver<R> {
         }
     }
 
-    async fn reconcile(&self, object: Arc<R::Object>, turn: Turn) -> Result<Action, ReconcileError> {
+    async fn reconcile(&self, object: Arc<Cached<R::Kind>>, turn: Turn) -> Result<Action, ReconcileError> {
         let Self { reconciler, store } = self;
         let cache = reconciler.caches().get(object.meta().uid.as_deref().unwrap_or_default());
         let failures: &ReconcileFailures = (*cache).as_ref();
@@ -311,13 +331,13 @@ impl<R: Reconciler> Driver<R> {
         R::record_error(&cache);
         self.reconciler.controller().metrics.record_reconcile_error(error.class());
         let pause = (*cache).as_ref().record_error(metadata, error.backoff(R::BACKOFF));
-        let kind = R::Object::kind(&());
+        let kind = R::Kind::kind(&());
         warn!(namespace, %kind, name, %error, pause_seconds = pause.as_secs_f64(), "reconcile failed");
         Action::Requeue(pause)
     }
 }
 
-async fn wait_until_deleted<K: CachedObject>(store: &Store<K>, object: &K) {
+async fn wait_until_deleted<K: Watched>(store: &Store<Cached<K>>, object: &Cached<K>) {
     loop {
         tokio::time::sleep(DELETION_CHECK_INTERVAL).await;
         if store.get(&ObjectRef::from_obj(object)).is_none_or(|known| known.meta().uid != object.meta().uid) {
@@ -335,7 +355,8 @@ async fn reload_after_conflict<R: Reconciler>(
 ) -> Result<Action, ReconcileError> {
     let ctx = reconciler.controller();
     ctx.metrics.record_reconcile_error(ReconcileError::Conflict.class());
-    let api: Api<R::Object> = Api::namespaced(ctx.client.clone(), metadata.namespace.as_deref().unwrap_or_default());
+    let api: Api<Cached<R::Kind>> =
+        Api::namespaced(ctx.client.clone(), metadata.namespace.as_deref().unwrap_or_default());
     let stored = api.get_opt(metadata.name.as_deref().unwrap_or_default()).await.map_err(api_error)?;
     let Some(stored) = stored.filter(|stored| stored.meta().uid == metadata.uid) else {
         return Ok(Action::AwaitChange);
@@ -419,10 +440,10 @@ async fn run_guarded(
 
 /// Reports an object that is too large or doesn't match the schema. The operator ignores it until it changes, because
 /// no field is reliable, including the status.
-pub(super) fn report_invalid<K: CachedObject>(ctx: &ControllerContext, object: &K, error: &dyn Display) -> Action {
+pub(super) fn report_invalid<K: Watched>(ctx: &ControllerContext, object: &Cached<K>, error: &dyn Display) -> Action {
     ctx.metrics.record_reconcile_error(ErrorClass::Terminal);
-    if let Some(cause) = object.status_error() {
-        report_unreadable_status(ctx, object, &cause);
+    if let Err(cause) = object.parse_status() {
+        report_unreadable_status(ctx, object, &cause.to_string());
         return Action::AwaitChange;
     }
     let ObjectMeta { namespace, name, .. } = object.meta();
@@ -436,7 +457,7 @@ pub(super) fn report_invalid<K: CachedObject>(ctx: &ControllerContext, object: &
 }
 
 /// Reports a status that the operator can't parse. The object can have an active fault, so administrators need a metric to alert on.
-pub(super) fn report_unreadable_status<K: CachedObject>(ctx: &ControllerContext, object: &K, cause: &str) {
+pub(super) fn report_unreadable_status<K: Watched>(ctx: &ControllerContext, object: &Cached<K>, cause: &str) {
     let ObjectMeta { namespace, name, .. } = object.meta();
     let error = text::cut(cause, MAX_ERROR);
     warn!(namespace, kind = %K::kind(&()), name, error, "failed to parse a status");
@@ -444,15 +465,6 @@ pub(super) fn report_unreadable_status<K: CachedObject>(ctx: &ControllerContext,
     let message = format!("Failed to parse the status: {error}");
     let note = ObjectEvent { type_: ObjectEventType::Warning, reason: event::STATUS_UNREADABLE.into(), message };
     ctx.events.record(object.object_ref(&()), note);
-}
-
-/// Returns the result of a status write for the metrics.
-pub(super) fn write_result<T>(written: &kube::Result<T>) -> StatusWrite {
-    match written {
-        Ok(_) => StatusWrite::Ok,
-        Err(error) if is_conflict(error) => StatusWrite::Conflict,
-        Err(_) => StatusWrite::Error,
-    }
 }
 
 pub(super) fn is_conflict(error: &kube::Error) -> bool {
@@ -463,8 +475,14 @@ pub(super) fn api_error(error: kube::Error) -> ReconcileError {
     if is_conflict(&error) { ReconcileError::Conflict } else { ReconcileError::Api(error) }
 }
 
+/// Waits for the memory of a spec. A spec that is too large isn't parsed, but its text may be read.
+pub(super) async fn acquire_spec_memory(namespace: &str, bytes: usize) -> FairPermit {
+    soak_limits::memory::acquire(namespace, bytes.min(soak_api::limits::MAX_TREE)).await
+}
+
 #[cfg(test)]
 mod tests {
+    use crate::controller::CachedRun;
     use futures::{StreamExt, stream};
     use http::Request;
     use kube::client::Body;
@@ -473,11 +491,8 @@ mod tests {
 
     use super::*;
     use crate::controller::{
-        run::{
-            RunController,
-            test_operator::{self, watch},
-        },
-        watched::cached_run::CachedRun,
+        run::RunController,
+        test_operator::{self, watch},
     };
 
     #[test]
@@ -593,14 +608,18 @@ mod tests {
     }
 
     #[test]
-    fn only_long_delay_of_status_write_is_outage() {
-        for (delay, is_outage) in [(Duration::ZERO, false), (MAX_WRITE_DELAY, true)] {
+    fn status_write_is_outage_only_if_it_fails_for_seconds() {
+        for (delay, has_failed) in [(Duration::ZERO, true), (MAX_WRITE_DELAY, false), (MAX_WRITE_DELAY, true)] {
             let failures = ReconcileFailures::default();
             failures.start_write(Instant::now().checked_sub(delay).unwrap());
+            if has_failed {
+                failures.record_error(&ObjectMeta::default(), CONFLICT_BACKOFF);
+            }
             failures.start_write(Instant::now());
-            assert_eq!(failures.interrupted_at().is_some(), is_outage);
             failures.clear();
-            assert_eq!(failures.interrupted_at().is_some(), is_outage);
+            let (outages, last_minute) = (failures.outages(), clock::now() - Duration::from_mins(1)..clock::now());
+            assert_eq!(outages.ended_at().is_some(), !delay.is_zero());
+            assert_eq!(outages.within(&last_minute).is_zero(), delay.is_zero() || !has_failed);
         }
     }
 

@@ -15,12 +15,14 @@ use crate::controller::driver::{
     backoff::{Backoff, FailedTasks},
 };
 use soak_actions::faults::{InjectionIdentity, MAX_DECISION_AGE, RecoveryWatch};
-use soak_api::{FailureInjection, checkpoint::is_same_cluster, names::reason, status::injection::JournalEntry};
+use soak_api::{
+    FailureInjection, checkpoint::is_same_cluster, names::reason, outages::Outages, status::injection::JournalEntry,
+};
 use soak_limits::{clock, fair::may_take};
 use soak_net::cluster::{Cluster, connections::RemoteLease, error::Class, object::SHORT_TIMEOUT_SECONDS};
 use soak_plan::{
     injection::{ActiveInjection, claims, find_conflict},
-    protocol::injection::{EntryObservation, TargetSearch},
+    protocol::injection::{EntryObservation, InjectionEffect, TargetSearch},
 };
 
 /// Time for which a write can still have an effect after its response was lost. The API server cancels it after some
@@ -34,13 +36,12 @@ const CLOCK_PRECISION: Duration = Duration::from_millis(1);
 #[derive(Default)]
 struct Inner {
     latest: Option<FailureInjection>,
-    failed_tasks: FailedTasks<String>,
+    failed_tasks: FailedTasks<InjectionEffect>,
     writes_pending_until: HashMap<usize, Instant>,
     /// Whether a revert may already have patched the target, by the index of the journal entry.
     patched: HashMap<usize, Arc<AtomicBool>>,
     health: Option<RecoveryWatch>,
-    /// Latest time at which a required request failed or was slow.
-    interrupted_at: Option<DateTime<Utc>>,
+    failed_requests: Outages,
     /// Description of the injection that affected the recovery.
     overlapping_injection: Option<String>,
     /// Claims of the injection, set when it is allowed to start. The watch cache may still contain its status from
@@ -110,7 +111,6 @@ impl InjectionCache {
     }
 
     pub(super) fn record_write(&self, injection: FailureInjection) {
-        self.failures.clear();
         self.inner.lock().latest = Some(injection);
     }
 
@@ -130,33 +130,33 @@ impl InjectionCache {
     }
 
     /// Returns whether a failed task is in backoff.
-    pub(super) fn is_backing_off(&self, task: &str) -> bool {
-        self.inner.lock().failed_tasks.is_backing_off(&task.to_owned())
+    pub(super) fn is_backing_off(&self, task: &InjectionEffect) -> bool {
+        self.inner.lock().failed_tasks.is_backing_off(task)
     }
 
     /// Records the result of a task. Until `pending_until`, a failed task is retried every second, regardless of its
     /// backoff, because an earlier write can still have an effect.
-    pub(super) fn record_attempt(&self, task: &str, retry: bool, pending_until: Option<Instant>) {
+    pub(super) fn record_attempt(&self, task: &InjectionEffect, retry: bool, pending_until: Option<Instant>) {
         let mut inner = self.inner.lock();
         if retry {
             let pending = pending_until.map(|until| until.saturating_duration_since(Instant::now()));
             let longest = pending.filter(|rest| !rest.is_zero()).map(|rest| rest.min(LOST_WRITE_CHECK_INTERVAL));
             let backoff = Backoff { longest: longest.unwrap_or(BACKOFF.longest), ..BACKOFF };
-            inner.failed_tasks.record(task.to_owned(), backoff);
+            inner.failed_tasks.record(task.clone(), backoff);
         } else {
-            inner.failed_tasks.remove(&task.to_owned());
+            inner.failed_tasks.remove(task);
         }
     }
 
     /// Records that the API server refuses a task until a user acts. The delay grows up to [`MAX_REFUSAL_BACKOFF`].
-    pub(super) fn record_refusal(&self, task: &str) {
+    pub(super) fn record_refusal(&self, task: &InjectionEffect) {
         let backoff = Backoff { longest: MAX_REFUSAL_BACKOFF, ..BACKOFF };
-        self.inner.lock().failed_tasks.record(task.to_owned(), backoff);
+        self.inner.lock().failed_tasks.record(task.clone(), backoff);
     }
 
     /// Removes the backoffs of all other tasks. The backoff of a task that is no longer requested would cause endless
     /// reconciles.
-    pub(super) fn retain_tasks(&self, tasks: &[String]) {
+    pub(super) fn retain_tasks(&self, tasks: &[InjectionEffect]) {
         self.inner.lock().failed_tasks.retain(|task, _| tasks.contains(task));
     }
 
@@ -188,13 +188,15 @@ impl InjectionCache {
         self.inner.lock().patched.entry(index).or_insert_with(|| Arc::new(is_resumed.into())).clone()
     }
 
-    /// Records the failure of a request that the injection needs.
-    pub(super) fn record_interruption(&self) {
-        self.inner.lock().interrupted_at = Some(clock::now().trunc_subsecs(3));
+    /// Adds a failed request to the outages of the injection.
+    pub(super) fn record_failed_request(&self, sent_at: Instant) {
+        let now = clock::now().trunc_subsecs(3);
+        self.inner.lock().failed_requests.add_failure(now - sent_at.elapsed()..now);
     }
 
-    pub(super) fn interrupted_at(&self) -> Option<DateTime<Utc>> {
-        self.failures.interrupted_at().max(self.inner.lock().interrupted_at)
+    /// Returns the periods in which requests that the injection needs have failed.
+    pub(super) fn failed_requests(&self) -> Outages {
+        self.failures.outages().and(&self.inner.lock().failed_requests)
     }
 
     /// Returns whether the kubeconfig of the injection is missing, invalid or rejected.
@@ -410,7 +412,7 @@ mod tests {
     use kube::{Client, client::Body};
     use tower::BoxError;
 
-    use super::{super::effects, *};
+    use super::*;
     use soak_api::{
         FailureInjectionSpec, FailureInjectionStatus,
         names::reason::CONNECTING,
@@ -434,11 +436,11 @@ mod tests {
     #[test]
     fn backoff_of_task_that_is_no_longer_requested_is_removed() {
         let cache = InjectionCache::default();
-        cache.record_attempt("find", true, None);
-        cache.retain_tasks(&effects::task_names(&[InjectionEffect::FindTargets]));
+        cache.record_attempt(&InjectionEffect::FindTargets, true, None);
+        cache.retain_tasks(&[InjectionEffect::FindTargets]);
         assert!(cache.next_retry().is_some());
         // While the kill switch is active, a pending injection requests no tasks.
-        cache.retain_tasks(&effects::task_names(&[]));
+        cache.retain_tasks(&[]);
         assert_eq!(cache.next_retry(), None);
     }
 
@@ -568,7 +570,7 @@ mod tests {
     fn lost_write_is_checked_each_second_and_at_its_deadline() {
         let cache = InjectionCache::default();
         let next = |until: Duration| {
-            cache.record_attempt("revert 0", true, Some(Instant::now() + until));
+            cache.record_attempt(&InjectionEffect::Revert(0), true, Some(Instant::now() + until));
             cache.next_retry().unwrap()
         };
         for _ in 0..6 {

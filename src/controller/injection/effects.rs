@@ -7,11 +7,11 @@ use std::{
 
 use chrono::SubsecRound;
 use futures::{FutureExt, future::join_all};
-use kube::{Api, Resource, ResourceExt, api::DeleteParams};
+use kube::{Api, ResourceExt, api::DeleteParams};
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
-use super::{CachedInjection, InjectionReconciler, write};
+use super::{CachedInjection, InjectionReconciler};
 use crate::controller::driver::{ReconcileError, api_error};
 use soak_actions::faults::{self, FaultContext, InjectionIdentity, RecoveryWatch};
 use soak_api::{
@@ -23,8 +23,7 @@ use soak_api::{
 use soak_limits::memory::with_target_memory;
 use soak_net::cluster::{Cluster, client::CALL_DEADLINE};
 use soak_plan::{
-    PlanError,
-    injection::{InjectionPlan, find_deleted_owner, find_overlap, find_restoring_injection},
+    injection::{find_deleted_owner, find_overlap, find_restoring_injection},
     protocol::injection::{EntryObservation, InjectionEffect, InjectionObservations, RecoveryState, TargetSearch},
     run::classify::is_outage,
 };
@@ -35,25 +34,11 @@ const TERMINATION_CHECK_TIME: Duration = Duration::from_secs(10);
 /// Maximum duration of the last checks of a fault and of its effect. They delay the revert.
 const LAST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Time after which an attempt to inject or revert a fault counts as delayed by a slow API server.
-const SLOW_TASK_TIME: Duration = Duration::from_secs(5);
-
 /// Observation of a check that has no response.
 const MISSED_CHECK: EntryObservation = EntryObservation::Retrying { message: String::new() };
 
 /// Time that the operator usually needs after startup to read the kill switch.
 const STARTUP_TIME: Duration = Duration::from_secs(10);
-
-/// Name of the search for targets in the cached backoffs.
-const FIND_TASK: &str = "find";
-
-/// Result of performing the effects of a decision.
-pub(super) enum PerformResult {
-    Changed,
-    Unchanged,
-    /// The injection was deleted.
-    Deleted,
-}
 
 /// Operation on a journal entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,38 +49,23 @@ enum Task {
 }
 
 impl Task {
-    /// Returns the name of the task in the cached backoffs.
-    fn name(self, index: usize) -> String {
-        format!("{self:?} {index}")
+    /// Returns the effect that requests the task for a journal entry.
+    const fn effect(self, index: usize) -> InjectionEffect {
+        match self {
+            Self::Inject => InjectionEffect::Inject(index),
+            Self::Check => InjectionEffect::CheckFault(index),
+            Self::Revert => InjectionEffect::Revert(index),
+        }
     }
 }
 
 /// Result of a task: the index of its journal entry, the task, its observation, and the time until which it is retried every second.
 type EntryResult = (usize, Task, Option<EntryObservation>, Option<Instant>);
 
-/// Returns the names of the requested tasks that can have a backoff.
-pub(super) fn task_names(effects: &[InjectionEffect]) -> Vec<String> {
-    let name = |effect: &InjectionEffect| match effect {
-        InjectionEffect::FindTargets => Some(FIND_TASK.to_owned()),
-        InjectionEffect::Inject(index) => Some(Task::Inject.name(*index)),
-        InjectionEffect::CheckFault(index) => Some(Task::Check.name(*index)),
-        InjectionEffect::Revert(index) => Some(Task::Revert.name(*index)),
-        _ => None,
-    };
-    effects.iter().filter_map(name).collect()
-}
-
 /// Returns how the fault of a journal entry ended. Ignores a failed check unless `is_last` is true.
 async fn check_fault(context: &FaultContext<'_>, entry: &JournalEntry, is_last: bool) -> Option<EntryObservation> {
     let result = timeout(faults::check_timeout(context.deadline), faults::check(context, entry)).await;
     result.unwrap_or(Some(MISSED_CHECK)).filter(|it| is_last || !matches!(it, EntryObservation::Retrying { .. }))
-}
-
-/// Returns whether a search for targets has failed or was slow. With a probe, the system can be the cause of a slow search.
-fn has_outage(search: &TargetSearch, plan: &Result<InjectionPlan, PlanError>, started_at: Instant) -> bool {
-    let has_probe = plan.iter().flat_map(|plan| &plan.target).any(|target| target.probe.is_some());
-    matches!(search, TargetSearch::NotYet { reason, .. } if is_outage(reason))
-        || !has_probe && started_at.elapsed() > SLOW_TASK_TIME
 }
 
 /// Returns the cached injections without their specs.
@@ -105,76 +75,57 @@ fn without_specs(all: &[Arc<CachedInjection>]) -> impl Iterator<Item = &FailureI
 
 impl InjectionReconciler<'_> {
     /// Performs the effects of a decision and waits for them. Each effect reads the current state before it changes
-    /// anything.
-    pub(super) async fn perform(
+    /// anything. Returns whether there are new observations.
+    pub(super) async fn perform_effects(
         &mut self,
-        plan: &Result<InjectionPlan, PlanError>,
-        seed: &str,
         effects: Vec<InjectionEffect>,
         observations: &mut InjectionObservations,
         decided_at: Instant,
-    ) -> Result<PerformResult, ReconcileError> {
-        let mut result = PerformResult::Unchanged;
+    ) -> Result<bool, ReconcileError> {
+        let mut has_changed = false;
         let mut entries = Vec::new();
         for effect in effects {
             match effect {
-                InjectionEffect::AddFinalizer => {
-                    self.change_finalizer(true).await?;
-                    result = PerformResult::Changed;
-                }
-                InjectionEffect::RemoveFinalizer => {
-                    self.change_finalizer(false).await?;
-                    if self.injection.metadata.deletion_timestamp.is_some() {
-                        return Ok(PerformResult::Deleted);
-                    }
-                }
-                InjectionEffect::EmitEvent(event) => {
-                    self.ctx.controller.events.record(self.injection.object_ref(&()), event);
-                }
+                InjectionEffect::AddFinalizer | InjectionEffect::RemoveFinalizer | InjectionEffect::EmitEvent(_) => {}
                 InjectionEffect::Delete => self.delete_injection().await?,
                 InjectionEffect::FindTargets => {
-                    if self.cache.is_backing_off(FIND_TASK) {
+                    if self.cache.is_backing_off(&InjectionEffect::FindTargets) {
                         continue;
                     }
                     let cluster = self.connect_cluster(&self.identity(), false);
                     observations.cluster_id =
                         cluster.as_ref().map_or_else(|_| String::new(), |it| it.identity.to_string());
-                    let found = self.find_targets(plan, seed, decided_at, cluster).await;
+                    let found = self.find_targets(decided_at, cluster).await;
                     self.cache.record_attempt(
-                        FIND_TASK,
+                        &InjectionEffect::FindTargets,
                         matches!(found, TargetSearch::NotYet { .. } | TargetSearch::NoMatch { .. }),
                         None,
                     );
-                    if has_outage(&found, plan, decided_at) {
-                        self.cache.record_interruption();
+                    if matches!(&found, TargetSearch::NotYet { reason, .. } if is_outage(reason)) {
+                        self.cache.record_failed_request(decided_at);
                     }
                     observations.search = Some(found);
-                    result = PerformResult::Changed;
+                    has_changed = true;
                 }
                 InjectionEffect::CheckEffect => {
                     let is_last = observations.has_checked_fault
                         && !std::mem::replace(&mut observations.has_checked_effect, true);
-                    if is_last {
-                        result = PerformResult::Changed;
-                    }
-                    if self.has_effect(plan, seed, decided_at, is_last).await {
+                    has_changed |= is_last;
+                    if self.has_effect(decided_at, is_last).await {
                         observations.effect_observed_at = Some(soak_limits::clock::now().trunc_subsecs(3));
-                        result = PerformResult::Changed;
+                        has_changed = true;
                     }
                 }
                 InjectionEffect::CheckRecovery => {
-                    let recovery = self.check_health(plan, seed, decided_at).await;
+                    let recovery = self.check_health(decided_at).await;
                     observations.overlapping_injection = self.cache.overlapping_injection(|| {
                         find_overlap(&self.injection, without_specs(&self.ctx.store.state()))
                     });
                     if matches!(recovery, RecoveryState::Unreadable { .. }) {
-                        self.cache.record_interruption();
+                        self.cache.record_failed_request(decided_at);
                     }
-                    let has_changed = recovery != observations.recovery;
+                    has_changed |= recovery != observations.recovery;
                     observations.recovery = recovery;
-                    if has_changed {
-                        result = PerformResult::Changed;
-                    }
                 }
                 InjectionEffect::Inject(index) => entries.push((index, Task::Inject)),
                 InjectionEffect::CheckFault(index) => {
@@ -183,40 +134,32 @@ impl InjectionReconciler<'_> {
                     if (is_due || observations.is_aborted(&self.injection))
                         && !std::mem::replace(&mut observations.has_checked_fault, true)
                     {
-                        result = PerformResult::Changed;
+                        has_changed = true;
                     }
                 }
                 InjectionEffect::Revert(index) => entries.push((index, Task::Revert)),
             }
         }
-        if entries.iter().any(|(index, task)| *task == Task::Inject && !self.cache.is_backing_off(&task.name(*index))) {
-            if let Some(message) = self.report_outage(self.find_conflicting_injection()).await? {
+        if entries.iter().any(|(index, task)| *task == Task::Inject && !self.cache.is_backing_off(&task.effect(*index)))
+        {
+            let conflict = self.find_conflicting_injection().await;
+            if let Some(message) = conflict.inspect_err(|_| self.cache.record_failed_request(decided_at))? {
                 if self.cache.is_new_journal() {
-                    self.cache.record_attempt(FIND_TASK, true, None);
+                    self.cache.record_attempt(&InjectionEffect::FindTargets, true, None);
                     observations.yield_reason = Some(message);
                 } else {
                     let failed = EntryObservation::Failed { reason: reason::CONFLICT.into(), message };
                     observations.entries.extend(entries.into_iter().map(|(index, _)| (index, failed.clone())));
                 }
-                return Ok(PerformResult::Changed);
+                return Ok(true);
             }
             self.confirm_version().await?;
         }
         let decided_at = self.confirmed_at.map_or(decided_at, |at| at.max(decided_at));
-        if !entries.is_empty() && self.perform_entries(plan, seed, entries, observations, decided_at).await {
-            result = PerformResult::Changed;
+        if !entries.is_empty() && self.perform_entries(entries, observations, decided_at).await {
+            has_changed = true;
         }
-        Ok(result)
-    }
-
-    /// Waits for a request. Records an outage if the request fails or is slow.
-    async fn report_outage<T, E>(&self, request: impl Future<Output = Result<T, E>>) -> Result<T, E> {
-        let started_at = Instant::now();
-        let result = request.await;
-        if result.is_err() || started_at.elapsed() > SLOW_TASK_TIME {
-            self.cache.record_interruption();
-        }
-        result
+        Ok(has_changed)
     }
 
     async fn inject(
@@ -235,8 +178,8 @@ impl InjectionReconciler<'_> {
         let can_wait = matches!(entry.revert, RevertAction::Helper(_))
             || context.plan.is_some_and(|plan| matches!(plan.fault, Fault::Node(_)));
         let has_failed = matches!(observation, EntryObservation::Retrying { .. }) && !can_wait;
-        if has_failed || started_at.elapsed() > SLOW_TASK_TIME {
-            self.cache.record_interruption();
+        if has_failed {
+            self.cache.record_failed_request(started_at);
         }
         observation
     }
@@ -253,8 +196,8 @@ impl InjectionReconciler<'_> {
         } else {
             faults::revert(context, entry).await
         };
-        if context.had_outage.load(Ordering::Relaxed) || started_at.elapsed() > SLOW_TASK_TIME {
-            self.cache.record_interruption();
+        if context.has_failed_request.load(Ordering::Relaxed) {
+            self.cache.record_failed_request(started_at);
         }
         self.classify_failure(observation)
     }
@@ -262,8 +205,6 @@ impl InjectionReconciler<'_> {
     /// Injects, checks or reverts the faults of journal entries concurrently. Returns whether there are new observations.
     async fn perform_entries(
         &self,
-        plan: &Result<InjectionPlan, PlanError>,
-        seed: &str,
         entries: Vec<(usize, Task)>,
         observations: &mut InjectionObservations,
         decided_at: Instant,
@@ -280,7 +221,7 @@ impl InjectionReconciler<'_> {
         let entries: Vec<_> = entries
             .into_iter()
             .filter(|(index, task)| {
-                *task == Task::Check && has_checked_fault || !self.cache.is_backing_off(&task.name(*index))
+                *task == Task::Check && has_checked_fault || !self.cache.is_backing_off(&task.effect(*index))
             })
             .collect();
         // If the URL now leads to a different cluster, the fault would be injected there, or would seem to have ended.
@@ -294,7 +235,7 @@ impl InjectionReconciler<'_> {
             };
         }
         if cluster.is_err() && entries.iter().any(|(_, task)| *task != Task::Check) {
-            self.cache.record_interruption();
+            self.cache.record_failed_request(started_at);
         }
         let missing_cluster = match &cluster {
             Err(message) => Some(self.handle_missing_cluster(&identity.namespace, message).await),
@@ -319,7 +260,7 @@ impl InjectionReconciler<'_> {
                     has_patched: self
                         .cache
                         .has_patched(index, revert_started_at.filter(|_| entry.state == EntryState::Injected)),
-                    ..self.fault_context(identity, plan, seed, decided_at, cluster)
+                    ..self.fault_context(identity, decided_at, cluster)
                 };
                 match task {
                     Task::Inject => {
@@ -360,9 +301,9 @@ impl InjectionReconciler<'_> {
                 _ => false,
             };
             if matches!(observation, Some(EntryObservation::Refused { .. })) {
-                self.cache.record_refusal(&task.name(index));
+                self.cache.record_refusal(&task.effect(index));
             } else {
-                self.cache.record_attempt(&task.name(index), retry, pending_until);
+                self.cache.record_attempt(&task.effect(index), retry, pending_until);
             }
             let Some(observation) = observation else { continue };
             if let EntryObservation::Retrying { message } = observation.state() {
@@ -378,22 +319,20 @@ impl InjectionReconciler<'_> {
     pub(super) fn fault_context<'a>(
         &'a self,
         identity: &'a InjectionIdentity,
-        plan: &'a Result<InjectionPlan, PlanError>,
-        seed: &'a str,
         decided_at: Instant,
         cluster: &'a Cluster,
     ) -> FaultContext<'a> {
         FaultContext {
             injection: identity,
-            plan: plan.as_ref().ok(),
-            seed,
+            plan: self.plan.as_ref().ok(),
+            seed: self.seed,
             cluster,
             settings: &self.ctx.settings,
             decided_at,
             deadline: None,
             pending_until: None,
             has_patched: Arc::default(),
-            had_outage: Arc::default(),
+            has_failed_request: Arc::default(),
         }
     }
 
@@ -412,13 +351,7 @@ impl InjectionReconciler<'_> {
     }
 
     /// Selects the targets and claims them for this injection.
-    async fn find_targets(
-        &self,
-        plan: &Result<InjectionPlan, PlanError>,
-        seed: &str,
-        decided_at: Instant,
-        cluster: Result<Cluster, String>,
-    ) -> TargetSearch {
+    async fn find_targets(&self, decided_at: Instant, cluster: Result<Cluster, String>) -> TargetSearch {
         if !self.ctx.kill_switch.is_known() {
             let message = "The operator has not read the kill switch yet".into();
             let reason = if self.ctx.started_at.elapsed() < STARTUP_TIME { reason::PENDING } else { reason::HALTED };
@@ -429,11 +362,11 @@ impl InjectionReconciler<'_> {
             Ok(cluster) => cluster,
             Err(message) => return TargetSearch::NotYet { reason: reason::CLUSTER_UNREACHABLE.into(), message },
         };
-        let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);
+        let context = self.fault_context(&identity, decided_at, &cluster);
         // An API server can delay the search, so the cached injections are released first.
         let (before, restoring) = {
             let stored = self.ctx.store.state();
-            let restoring = plan.as_ref().ok().and_then(|plan| plan.target.as_ref()).and_then(|target| {
+            let restoring = self.plan.as_ref().ok().and_then(|plan| plan.target.as_ref()).and_then(|target| {
                 find_restoring_injection(target, &cluster.identity, without_specs(&stored), &identity.namespace)
             });
             (self.ctx.caches.holders(&identity.uid, without_specs(&stored)), restoring)
@@ -458,12 +391,7 @@ impl InjectionReconciler<'_> {
             .unwrap_or(found)
     }
 
-    async fn check_health(
-        &self,
-        plan: &Result<InjectionPlan, PlanError>,
-        seed: &str,
-        decided_at: Instant,
-    ) -> RecoveryState {
+    async fn check_health(&self, decided_at: Instant) -> RecoveryState {
         let identity = self.identity();
         let cluster = match self.connect_cluster(&identity, false) {
             Ok(cluster) => cluster,
@@ -471,12 +399,9 @@ impl InjectionReconciler<'_> {
             // The fault can be the reason why the cluster doesn't respond.
             Err(message) => return RecoveryState::Unhealthy { message },
         };
-        let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);
+        let context = self.fault_context(&identity, decided_at, &cluster);
         let mut recovery_watch: RecoveryWatch = self.cache.take_health();
         let mut recovery = faults::check_recovery(&context, &self.status().journal, &mut recovery_watch).await;
-        if context.had_outage.load(Ordering::Relaxed) {
-            self.cache.record_interruption();
-        }
         // Until the effect appears, a healthy system doesn't prove a recovery.
         if self.status().phase != InjectionPhase::Recovering {
             recovery_watch.forget_health();
@@ -487,16 +412,10 @@ impl InjectionReconciler<'_> {
     }
 
     /// Returns whether the condition in `spec.effect` is true. The last evaluation waits for a watch that has just started.
-    async fn has_effect(
-        &self,
-        plan: &Result<InjectionPlan, PlanError>,
-        seed: &str,
-        decided_at: Instant,
-        is_last: bool,
-    ) -> bool {
+    async fn has_effect(&self, decided_at: Instant, is_last: bool) -> bool {
         let identity = self.identity();
         let Ok(cluster) = self.connect_cluster(&identity, false) else { return false };
-        let context = self.fault_context(&identity, plan, seed, decided_at, &cluster);
+        let context = self.fault_context(&identity, decided_at, &cluster);
         let mut watch = self.cache.take_health();
         let evaluate = async {
             loop {
@@ -510,22 +429,6 @@ impl InjectionReconciler<'_> {
             if is_last { timeout(LAST_CHECK_TIMEOUT, evaluate).await.unwrap_or_default() } else { evaluate.await };
         self.cache.set_health(watch);
         has_effect
-    }
-
-    async fn change_finalizer(&mut self, present: bool) -> Result<(), ReconcileError> {
-        self.cache.failures.start_write(Instant::now());
-        match write::set_finalizer(&self.ctx.controller.client, &self.injection, present).await {
-            Ok(metadata) => {
-                self.injection.metadata = metadata;
-                self.cache.record_write(self.injection.clone());
-            }
-            // A deleted object has no finalizer left to remove.
-            Err(kube::Error::Api(status)) if status.code == 404 && !present => {
-                self.injection.metadata.finalizers = None;
-            }
-            Err(error) => return Err(api_error(error)),
-        }
-        Ok(())
     }
 
     /// Deletes a finished injection after its time to live.

@@ -1,5 +1,6 @@
-//! Controller of `FailureInjection`. A reconcile observes the cluster, asks the engine for a decision, writes the
-//! status and performs the effects. It repeats these steps while they have immediate results.
+//! Controller of `FailureInjection`. Unlike that of runs, it waits for its effects within the reconcile.
+//!
+//! This folder may use [`driver`] and [`watched`](super::watched), and reads the runs that have created injections.
 
 mod cache;
 mod cluster;
@@ -12,7 +13,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chrono::{SubsecRound, Utc};
 use futures::StreamExt;
 use kube::{
     Api, Resource, ResourceExt,
@@ -24,32 +24,38 @@ use kube::{
 use tracing::{Instrument, info, info_span};
 
 use super::{
-    CachedRun, ControllerContext,
     driver::{
-        self, Caches, ReconcileError, Reconciler, Turn, backoff::Backoff, queue::Action, wakeups::Wakeups, watch, write,
+        self, Caches, ReconcileError, Reconciler, Turn, backoff::Backoff, queue::Action, wakeups::Wakeups, watch,
     },
-    watched::{cached_object::Cached, content},
+    watched::content,
+};
+use crate::controller::{
+    driver::{
+        ControllerContext, ReconcileFailures,
+        machine::{self, Machine, Sorted},
+    },
+    run::context::RunContext,
+    watched::{Cached, run::CachedRun},
 };
 use cache::InjectionCache;
-use effects::PerformResult;
 use kill_switch::KillSwitch;
 use soak_actions::faults::{self, InjectionIdentity};
 use soak_api::{
     ConditionStatus, FailureInjection, FailureInjectionStatus,
     limits::MAX_TREE,
-    names::{condition_type, reason},
+    names::{FINALIZER, condition_type, reason},
     status::{condition, injection::InjectionPhase},
+    test_switches,
 };
 use soak_engine::injection::{self, InjectionDecision};
 use soak_expr::{MAX_TOTAL_SOURCE_BYTES, PARSED_FACTOR};
-use soak_limits::{
-    clock,
-    fair::{self, FairSemaphore},
+use soak_limits::fair::{self, FairSemaphore};
+use soak_plan::{
+    PlanError,
+    injection::InjectionPlan,
+    protocol::injection::{InjectionEffect, InjectionObservations},
 };
-use soak_plan::{PlanError, injection::InjectionPlan, protocol::injection::InjectionObservations};
 
-/// Maximum number of decisions in one reconcile, so that other injections are reconciled as well.
-const MAX_ROUNDS: usize = 16;
 /// Maximum number of injections without an active fault that are reconciled concurrently. They can wait for slow
 /// servers that a user has chosen.
 const MAX_PREPARING: usize = 64;
@@ -61,8 +67,6 @@ const BACKOFF: Backoff = Backoff { first: Duration::from_millis(250), longest: D
 const MAX_REFUSAL_BACKOFF: Duration = Duration::from_mins(1);
 /// Interval of health checks for which there is no watch.
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// Interval of reconciles of an active injection without an event. Lost watch events delay it only for this time.
-const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
 /// Interval at which the injections are counted for the metrics.
 const GAUGE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -70,7 +74,8 @@ type CachedInjection = Cached<FailureInjection>;
 
 /// State that all reconciles of injections share.
 pub(super) struct InjectionContext {
-    controller: Arc<ControllerContext>,
+    controller: ControllerContext,
+    run_context: Arc<RunContext>,
     started_at: Instant,
     settings: faults::FaultSettings,
     caches: Caches<InjectionCache>,
@@ -88,7 +93,7 @@ pub(super) struct InjectionContext {
 
 impl InjectionContext {
     fn new(
-        controller: Arc<ControllerContext>,
+        run_context: Arc<RunContext>,
         settings: faults::FaultSettings,
         store: Store<CachedInjection>,
         runs: Store<CachedRun>,
@@ -96,7 +101,8 @@ impl InjectionContext {
         kill_switch: KillSwitch,
     ) -> Self {
         Self {
-            controller,
+            controller: run_context.controller.clone(),
+            run_context,
             started_at: Instant::now(),
             revert_permits: FairSemaphore::new(settings.limits.max_active.max(MIN_REVERTING).saturating_mul(2)),
             settings,
@@ -112,13 +118,13 @@ impl InjectionContext {
 
 /// Reconciles injections until `shutdown` completes.
 pub(super) async fn run(
-    ctx: Arc<ControllerContext>,
+    ctx: Arc<RunContext>,
     settings: super::OperatorSettings,
     runs: Store<CachedRun>,
     wakeups: Wakeups<FailureInjection>,
     shutdown: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
-    let (client, namespace) = (ctx.client.clone(), settings.namespace.as_deref());
+    let (client, namespace) = (ctx.controller.client.clone(), settings.namespace.as_deref());
     let (store, writer) = reflector::store::<CachedInjection>();
     let mut reserve_memory = content::reserve_memory(&store);
     let keep = move |injection: &mut CachedInjection| {
@@ -165,7 +171,7 @@ fn has_failed_revert(status: &FailureInjectionStatus) -> bool {
 }
 
 impl Reconciler for InjectionContext {
-    type Object = CachedInjection;
+    type Kind = FailureInjection;
     type Cache = InjectionCache;
 
     const BACKOFF: Backoff = BACKOFF;
@@ -197,8 +203,12 @@ impl Reconciler for InjectionContext {
         };
         let injection = cache.latest(&parsed);
         let span = info_span!("injection", namespace = injection.namespace(), injection = injection.name_any());
-        let reconciler = InjectionReconciler { ctx: self, cache, injection, spec_error, confirmed_at: None };
-        Box::pin(reconciler.reconcile().instrument(span)).await
+        let reconcile = async {
+            let seed = injection.spec.seed.map(|seed| seed.to_string()).or_else(|| injection.uid()).unwrap_or_default();
+            let plan = spec_error.map_or_else(|| InjectionPlan::parse(&injection.spec, &seed), Err);
+            machine::reconcile(InjectionReconciler::new(self, cache, injection, &plan, &seed)).await
+        };
+        Box::pin(reconcile.instrument(span)).await
     }
 
     fn record_conflict(cache: &InjectionCache, stored: CachedInjection) -> bool {
@@ -237,59 +247,28 @@ struct InjectionReconciler<'a> {
     ctx: &'a InjectionContext,
     cache: &'a Arc<InjectionCache>,
     injection: FailureInjection,
-    /// Reason why the spec is invalid.
-    spec_error: Option<PlanError>,
+    plan: &'a Result<InjectionPlan, PlanError>,
+    /// Seed for the random choices of the injection.
+    seed: &'a str,
+    /// Observations, including the results of the effects of this reconcile.
+    observations: InjectionObservations,
     /// Time of the last request that confirmed that the injection is up to date.
     confirmed_at: Option<Instant>,
 }
 
-impl InjectionReconciler<'_> {
-    async fn reconcile(mut self) -> Result<Action, ReconcileError> {
-        let mut observations =
-            InjectionObservations { kill_switch: self.ctx.kill_switch.reason(), ..InjectionObservations::default() };
-        let pods = &self.ctx.controller.clusters.operator_cluster().pods;
-        let seed = self.seed();
-        let plan = self.spec_error.take().map_or_else(|| InjectionPlan::parse(&self.injection.spec, &seed), Err);
-        self.release_claims();
-        (observations.step, observations.is_awaited) = (self.observe_step(), self.is_awaited());
-        for _ in 0..MAX_ROUNDS {
-            let decided_at = Instant::now();
-            // The status has times in milliseconds. More precise times would look like a change.
-            let now = clock::now().trunc_subsecs(3);
-            let started_at = Some(now - self.ctx.started_at.elapsed());
-            observations.reconnected_at = pods.reconnected_at();
-            observations.resumed_at = started_at.max(pods.interrupted_at());
-            observations.interrupted_at = observations.resumed_at.max(self.cache.interrupted_at());
-            let InjectionDecision { status, effects, wake_at } =
-                injection::decide(plan.as_ref(), &self.injection, &observations, now);
-            self.cache.retain_tasks(&effects::task_names(&effects));
-            let result = if soak_api::test_switches::is_disabled("journal-before-effect") {
-                let stored = self.injection.status.replace(status);
-                let result = self.perform(&plan, &seed, effects, &mut observations, decided_at).await?;
-                let status = std::mem::replace(&mut self.injection.status, stored).unwrap_or_default();
-                self.store_status(status).await?;
-                result
-            } else {
-                self.store_status(status).await?;
-                self.perform(&plan, &seed, effects, &mut observations, decided_at).await?
-            };
-            match result {
-                PerformResult::Changed => {}
-                PerformResult::Unchanged => {
-                    self.release_claims();
-                    return Ok(self.requeue(wake_at));
-                }
-                PerformResult::Deleted => {
-                    self.ctx.caches.remove(&self.injection.uid().unwrap_or_default());
-                    return Ok(Action::AwaitChange);
-                }
-            }
-        }
-        Ok(Action::Requeue(Duration::ZERO))
-    }
-
-    fn seed(&self) -> String {
-        self.injection.spec.seed.map(|seed| seed.to_string()).or_else(|| self.injection.uid()).unwrap_or_default()
+impl<'a> InjectionReconciler<'a> {
+    fn new(
+        ctx: &'a InjectionContext,
+        cache: &'a Arc<InjectionCache>,
+        injection: FailureInjection,
+        plan: &'a Result<InjectionPlan, PlanError>,
+        seed: &'a str,
+    ) -> Self {
+        let observations = InjectionObservations { kill_switch: ctx.kill_switch.reason(), ..Default::default() };
+        let mut this = Self { ctx, cache, injection, plan, seed, observations, confirmed_at: None };
+        this.release_claims();
+        (this.observations.step, this.observations.is_awaited) = (this.observe_step(), this.is_awaited());
+        this
     }
 
     /// Removes the claims of the injection if its journal has no active entries.
@@ -303,36 +282,6 @@ impl InjectionReconciler<'_> {
         self.injection.status.clone().unwrap_or_default()
     }
 
-    /// Writes the status if it has changed.
-    async fn store_status(&mut self, status: FailureInjectionStatus) -> Result<(), ReconcileError> {
-        let before = self.status();
-        if before == status {
-            return Ok(());
-        }
-        let phase = (before.phase, status.phase);
-        let journaled = before.journal.is_empty() && !status.journal.is_empty();
-        self.injection.status = Some(status);
-        let sent = Instant::now();
-        self.cache.failures.start_write(sent);
-        let written = write::replace_status(&self.ctx.controller.client, &self.injection).await;
-        self.ctx.controller.metrics.record_status_write(driver::write_result(&written));
-        self.injection.metadata = written.map_err(driver::api_error)?;
-        self.cache.record_write(self.injection.clone());
-        self.confirmed_at = Some(sent);
-        if journaled {
-            self.cache.record_journal();
-        }
-        if phase.0 != phase.1 {
-            let status = self.injection.status.as_ref();
-            let (reason, detail) = status.map_or(("", ""), |it| (it.reason.as_str(), it.message.as_str()));
-            info!(from = phase.0.as_str(), to = phase.1.as_str(), reason, detail, "phase changed");
-            if phase.1.is_final() {
-                self.ctx.controller.metrics.record_injection(phase.1.as_str());
-            }
-        }
-        Ok(())
-    }
-
     fn identity(&self) -> InjectionIdentity {
         InjectionIdentity {
             name: self.injection.name_any(),
@@ -341,20 +290,89 @@ impl InjectionReconciler<'_> {
             service_account: self.injection.spec.service_account_name.clone(),
         }
     }
+}
 
-    /// Returns the time of the next reconcile.
-    fn requeue(&self, wake_at: Option<chrono::DateTime<Utc>>) -> Action {
-        let finished = self.status().phase.is_final();
-        if finished {
-            // A finished injection needs no cache.
-            self.ctx.caches.remove(&self.injection.uid().unwrap_or_default());
+impl Machine for InjectionReconciler<'_> {
+    type Kind = FailureInjection;
+    type Effect = InjectionEffect;
+    const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
+
+    fn context(&self) -> (&ControllerContext, &ReconcileFailures) {
+        (&self.ctx.controller, &self.cache.failures)
+    }
+
+    fn object(&self) -> &FailureInjection {
+        &self.injection
+    }
+
+    fn object_mut(&mut self) -> &mut FailureInjection {
+        &mut self.injection
+    }
+
+    fn decide(&mut self) -> Option<InjectionDecision> {
+        if test_switches::is_disabled("finalizer-first") && !self.status().phase.is_final() {
+            self.injection.metadata.finalizers = Some(vec![FINALIZER.into()]);
         }
-        let by_time = wake_at.map(clock::until);
-        let by_health = (self.status().phase == InjectionPhase::Recovering).then_some(HEALTH_CHECK_INTERVAL);
-        match by_time.into_iter().chain(self.cache.next_retry()).chain(by_health).min() {
-            None if finished => Action::AwaitChange,
-            next => Action::Requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))),
+        let now = machine::now();
+        self.observations.since = Some(now - self.ctx.started_at.elapsed());
+        self.observations.outages = self.ctx.controller.clusters.operator_cluster().pods.outages();
+        self.observations.failed_requests = self.cache.failed_requests();
+        let decision = injection::decide(self.plan.as_ref(), &self.injection, &self.observations, now);
+        self.cache.retain_tasks(&decision.effects);
+        Some(decision)
+    }
+
+    fn sort(effect: InjectionEffect) -> Sorted<InjectionEffect> {
+        match effect {
+            InjectionEffect::EmitEvent(event) => Sorted::Event(event),
+            InjectionEffect::AddFinalizer => Sorted::Finalizer(true),
+            InjectionEffect::RemoveFinalizer => Sorted::Finalizer(false),
+            effect => Sorted::Own(effect),
         }
+    }
+
+    fn is_read_only(&self, _: &InjectionEffect) -> bool {
+        test_switches::is_disabled("journal-before-effect")
+    }
+
+    async fn perform(&mut self, effects: Vec<InjectionEffect>, decided_at: Instant) -> Result<bool, ReconcileError> {
+        let mut observations = std::mem::take(&mut self.observations);
+        let has_changed = self.perform_effects(effects, &mut observations, decided_at).await;
+        self.observations = observations;
+        has_changed
+    }
+
+    fn record_write(&mut self, sent_at: Instant) {
+        self.cache.record_write(self.injection.clone());
+        self.confirmed_at = Some(sent_at);
+    }
+
+    fn record_transition(&self, before: &FailureInjectionStatus) {
+        let after = self.injection.status.as_ref().unwrap_or(before);
+        if before.journal.is_empty() && !after.journal.is_empty() {
+            self.cache.record_journal();
+        }
+        if before.phase != after.phase {
+            let (from, to, reason) = (before.phase.as_str(), after.phase.as_str(), after.reason.as_str());
+            info!(from, to, reason, detail = after.message, "phase changed");
+            if after.phase.is_final() {
+                self.ctx.controller.metrics.record_injection(to);
+            }
+        }
+    }
+
+    fn finish(&self, _: Instant) -> (Option<Duration>, bool) {
+        self.release_claims();
+        let phase = self.status().phase;
+        if phase.is_final() {
+            self.forget();
+        }
+        let health_check = (phase == InjectionPhase::Recovering).then_some(HEALTH_CHECK_INTERVAL);
+        (self.cache.next_retry().into_iter().chain(health_check).min(), phase.is_final())
+    }
+
+    fn forget(&self) {
+        self.ctx.caches.remove(&self.injection.uid().unwrap_or_default());
     }
 }
 
@@ -364,15 +382,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::controller::{injection::kill_switch, run::test_operator};
+    use crate::controller::{injection::kill_switch, test_operator};
     use soak_api::status::injection::JournalEntry;
-    use soak_plan::protocol::injection::{EntryObservation, InjectionEffect};
+    use soak_plan::protocol::injection::EntryObservation;
 
     #[tokio::test]
     async fn reconciles_of_deleted_injections_are_limited_and_do_not_delay_other_namespaces() {
         let endless = |_| std::future::ready(test_operator::watch(Vec::new(), stream::empty()));
         let controller = test_operator::start(endless).await.ctx;
-        let (settings, client) = (faults::FaultSettings::default(), controller.client.clone());
+        let (settings, client) = (faults::FaultSettings::default(), controller.controller.client.clone());
         let max_active = settings.limits.max_active;
         let (store, api) = (reflector::store().0, Api::all(client.clone()));
         let ctx = InjectionContext::new(
@@ -409,7 +427,7 @@ mod tests {
             })
         };
         let controller = test_operator::start(respond).await.ctx;
-        let (settings, client) = (faults::FaultSettings::default(), controller.client.clone());
+        let (settings, client) = (faults::FaultSettings::default(), controller.controller.client.clone());
         let (api, switch) = (Api::all(client.clone()), kill_switch::watch(client, "own").1);
         let ctx = InjectionContext::new(controller, settings, reflector::store().0, reflector::store().0, api, switch);
         let mut entry = json!(JournalEntry::default());
@@ -418,12 +436,12 @@ mod tests {
         let injection = json!({"metadata": metadata(), "spec": spec, "status": {"journal": [entry]}});
         let injection: FailureInjection = serde_json::from_value(injection).unwrap();
         let plan = InjectionPlan::parse(&injection.spec, "");
-        let mut reconciler =
-            InjectionReconciler { ctx: &ctx, cache: &Arc::default(), injection, spec_error: None, confirmed_at: None };
+        let cache = Arc::default();
+        let mut reconciler = InjectionReconciler::new(&ctx, &cache, injection, &plan, "");
 
         let decided_at = Instant::now().checked_sub(2 * faults::MAX_DECISION_AGE).unwrap();
         let (effects, mut observations) = (vec![InjectionEffect::Inject(0)], InjectionObservations::default());
-        Box::pin(reconciler.perform(&plan, "", effects, &mut observations, decided_at)).await.unwrap();
+        Box::pin(reconciler.perform_effects(effects, &mut observations, decided_at)).await.unwrap();
         assert!(matches!(observations.entries[&0], EntryObservation::Injected { .. }), "{:?}", observations.entries);
     }
 }

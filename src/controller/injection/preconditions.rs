@@ -12,7 +12,7 @@ use kube::{
 use super::InjectionReconciler;
 use crate::controller::{
     driver::{ReconcileError, api_error},
-    watched::cached_object::Cached,
+    watched::Cached,
 };
 use soak_api::{
     FailureInjection, RunState,
@@ -78,9 +78,9 @@ impl InjectionReconciler<'_> {
             return None;
         }
         // The watch can be behind the last write of the run.
-        Some(match self.ctx.controller.caches.get(&owner.uid).latest(run.meta()) {
+        Some(match self.ctx.run_context.caches.get(&owner.uid).latest(run.meta()) {
             Some(latest) => read(latest.status.as_ref()?, &latest.metadata),
-            None => read(&run.parse_status()?, run.meta()),
+            None => read(&run.parse_status().ok()??, run.meta()),
         })
     }
 

@@ -25,13 +25,10 @@ use crate::controller::driver::{
 use soak_actions::{monitors::Monitors, steps::StepHandle};
 use soak_api::{
     SoakRun, SoakRunSpec,
-    checkpoint::{MonitorStatus, PendingRecord, SectionKind},
+    checkpoint::{MonitorStatus, PendingRecord},
 };
 use soak_limits::{clock, memory::CacheMemory};
-use soak_plan::{
-    MutexObservation, RecordObservation, StepKey, StepObservation, UploadObservation, Validation,
-    monitor::MonitorObservation,
-};
+use soak_plan::{Observations, StepKey, StepObservation, Validation, monitor::MonitorObservation};
 
 pub use connections::Connections;
 pub use task::{Task, TaskOutput, TaskResult, ValidationKey};
@@ -74,15 +71,9 @@ struct Inner {
     validation: Option<(ValidationKey, Validation)>,
     /// Boxed, because a map allocates space for four entries, and most runs have only one.
     steps: HashMap<StepKey, Box<StepCache>>,
-    record: Option<((SectionKind, u32), RecordObservation)>,
-    summary: RecordObservation,
-    mutex: MutexObservation,
-    forwarding: UploadObservation,
+    /// Results of tasks, except those of the validation and of steps.
+    results: Observations,
     step_file_bytes: Option<u64>,
-    deleted_objects: HashSet<String>,
-    deletion_problems: BTreeMap<String, String>,
-    request_failed_at: Option<DateTime<Utc>>,
-    settled_notifications: Vec<String>,
     redactor: Option<(Instant, Redactor)>,
     running_tasks: HashSet<Task>,
     failed_tasks: FailedTasks<Task>,
@@ -127,27 +118,6 @@ impl AsRef<ReconcileFailures> for RunCache {
     }
 }
 
-/// Cached observations that a decision needs.
-pub struct CachedObservations {
-    pub validation: Option<Validation>,
-    /// Section and state of the last stored record.
-    pub record: ((SectionKind, u32), RecordObservation),
-    /// State of the summary.
-    pub summary: RecordObservation,
-    /// State of the mutex.
-    pub mutex: MutexObservation,
-    /// Progress of the upload of pending records.
-    pub forwarding: UploadObservation,
-    /// Tracked objects that no longer exist.
-    pub deleted_objects: Vec<String>,
-    /// Reasons why other tracked objects still exist.
-    pub deletion_problems: BTreeMap<String, String>,
-    /// Time of the latest failed or slow request to stop a step or to delete a tracked object.
-    pub request_failed_at: Option<DateTime<Utc>>,
-    /// IDs of the notifications that the receiver has accepted or rejected.
-    pub settled_notifications: Vec<String>,
-}
-
 impl RunCache {
     /// Returns the time at which this process began to observe the run, with the same precision as the times in the status.
     pub fn observed_since(&self) -> DateTime<Utc> {
@@ -181,13 +151,12 @@ impl RunCache {
             inner.start_attempt(attempt);
         }
         let pending = run.status.iter().flat_map(|status| &status.notifications.pending);
-        inner.settled_notifications.retain(|id| pending.clone().any(|notification| notification.id == *id));
+        inner.results.settled_notifications.retain(|id| pending.clone().any(|notification| notification.id == *id));
         inner.latest = Some(run);
         if self.failures.has_errors() {
             // The API server accepts writes again, so failed tasks can be retried immediately.
             inner.failed_tasks.clear();
         }
-        self.failures.clear();
     }
 
     /// Stores the run that the API server returned after a conflict.
@@ -201,30 +170,21 @@ impl RunCache {
         self.inner.lock().validation.take_if(|(_, answer)| matches!(answer, Validation::NotYet { .. }));
     }
 
-    /// Returns the cached observations. Includes the result of the validation only if it applies to `key`.
-    pub fn observations(&self, key: &ValidationKey) -> CachedObservations {
+    /// Returns the results of tasks. Includes the result of the validation only if it applies to `key`.
+    pub fn observations(&self, key: &ValidationKey) -> Observations {
         let inner = self.inner.lock();
-        CachedObservations {
-            validation: inner.validation.as_ref().filter(|(of, _)| of == key).map(|(_, answer)| answer.clone()),
-            record: inner.record.clone().unwrap_or_default(),
-            summary: inner.summary.clone(),
-            mutex: inner.mutex.clone(),
-            forwarding: inner.forwarding.clone(),
-            deleted_objects: inner.deleted_objects.iter().cloned().collect(),
-            deletion_problems: inner.deletion_problems.clone(),
-            settled_notifications: inner.settled_notifications.clone(),
-            request_failed_at: inner.request_failed_at,
-        }
+        let validation = inner.validation.as_ref().filter(|(of, _)| of == key).map(|(_, answer)| answer.clone());
+        Observations { validation, ..inner.results.clone() }
     }
 
-    /// Records the time of a failed or slow request to stop a step or to delete a tracked object.
-    pub fn record_failed_request(&self) {
-        self.inner.lock().request_failed_at = Some(clock::now());
+    /// Adds a failed request for a step or a tracked object to the outages of the run.
+    pub fn record_failed_request(&self, sent_at: DateTime<Utc>) {
+        self.inner.lock().results.failed_requests.add_failure(sent_at..clock::now());
     }
 
     /// Stores the reason if the object store has lost records.
     pub fn set_record_problem(&self, problem: Option<String>) {
-        self.inner.lock().forwarding.failure = problem;
+        self.inner.lock().results.uploads.failure = problem;
     }
 
     /// Replaces the size of the logs and artifacts in the object store, and returns the previous one. `None` means that it is unknown.
@@ -356,9 +316,9 @@ impl RunCache {
             inner.start_attempt(attempt);
         }
         inner.steps.retain(|key, _| active_steps.contains(key));
-        inner.deleted_objects.retain(|name| tracked_objects.contains(name));
-        inner.deletion_problems.retain(|name, _| tracked_objects.contains(name));
-        inner.forwarding.uploaded.retain(|done| pending.iter().any(|pending| pending.record == *done));
+        inner.results.deleted_objects.retain(|name| tracked_objects.contains(name));
+        inner.results.pending_deletions.retain(|name, _| tracked_objects.contains(name));
+        inner.results.uploads.uploaded.retain(|done| pending.iter().any(|pending| pending.record == *done));
         let now = Instant::now();
         inner.failed_tasks.retain(|_, due| due + BACKOFF_RESET_AFTER > now);
     }
@@ -367,7 +327,7 @@ impl RunCache {
     pub fn try_start(&self, task: &Task) -> bool {
         let mut inner = self.inner.lock();
         // The decision that requested the notification may be older than the result.
-        let is_settled = matches!(task, Task::Notify(id) if inner.settled_notifications.contains(id));
+        let is_settled = matches!(task, Task::Notify(id) if inner.results.settled_notifications.contains(id));
         if is_settled || inner.failed_tasks.is_backing_off(task) || !inner.running_tasks.insert(task.clone()) {
             return false;
         }
@@ -377,7 +337,7 @@ impl RunCache {
         }
         if let Task::DeleteObject(name) = task {
             // The old result belongs to an earlier object with the same name.
-            inner.deleted_objects.remove(name);
+            inner.results.deleted_objects.retain(|deleted| deleted != name);
         }
         if *task == Task::Validate {
             inner.validation_started_at = Some(Instant::now());
@@ -439,21 +399,23 @@ impl RunCache {
                     step.final_observation = Some(observation);
                 }
             }
-            Some(TaskOutput::Record(section, observation)) => inner.record = Some((section, observation)),
-            Some(TaskOutput::Summary(observation)) => inner.summary = observation,
-            Some(TaskOutput::Mutex(observation)) => inner.mutex = observation,
+            Some(TaskOutput::Record(section, observation)) => {
+                (inner.results.record_section, inner.results.record) = (section, observation)
+            }
+            Some(TaskOutput::Summary(observation)) => inner.results.summary = observation,
+            Some(TaskOutput::Mutex(observation)) => inner.results.mutex = observation,
             Some(TaskOutput::Forwarded(done, failure)) => {
-                inner.forwarding.uploaded.extend(done);
-                inner.forwarding.failure = failure;
+                inner.results.uploads.uploaded.extend(done);
+                inner.results.uploads.failure = failure;
             }
             Some(TaskOutput::ObjectDeleted(name)) => {
-                inner.deletion_problems.remove(&name);
-                inner.deleted_objects.insert(name);
+                inner.results.pending_deletions.remove(&name);
+                inner.results.deleted_objects.push(name);
             }
             Some(TaskOutput::ObjectNotDeleted(name, reason)) => {
-                inner.deletion_problems.insert(name, reason);
+                inner.results.pending_deletions.insert(name, reason);
             }
-            Some(TaskOutput::NotificationSettled(id)) => inner.settled_notifications.push(id),
+            Some(TaskOutput::NotificationSettled(id)) => inner.results.settled_notifications.push(id),
         }
         if retry {
             inner.failed_tasks.record(task.clone(), Backoff { longest, ..BACKOFF });
@@ -482,6 +444,8 @@ fn resource_version(metadata: &ObjectMeta) -> u64 {
 mod tests {
     use super::*;
     use soak_api::RunState;
+    use soak_api::checkpoint::SectionKind;
+    use soak_plan::RecordObservation;
 
     fn run(version: &str) -> Arc<SoakRun> {
         let mut run = SoakRun::new("x", soak_api::SoakRunSpec::default());
@@ -650,7 +614,7 @@ mod tests {
     fn long_messages_are_not_cached() {
         let (cache, output) = (RunCache::default(), TaskOutput::ObjectNotDeleted("a".into(), "f".repeat(1 << 20)));
         cache.record_result(1, &Task::DeleteObject("a".into()), TaskResult::Pending(output));
-        assert!(cache.inner.lock().deletion_problems["a"].len() <= 4_096);
+        assert!(cache.inner.lock().results.pending_deletions["a"].len() <= 4_096);
     }
 
     #[test]

@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use chrono::{DateTime, Utc};
 use kube::runtime::reflector::ObjectRef;
 
-use super::{cache::RunCache, observe::run_identity, prepare::plans::PlanResult};
-use crate::controller::ControllerContext;
+use super::{cache::RunCache, prepare::plans::PlanResult};
+use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::monitors::{MonitorCluster, MonitorContext, Monitors};
 use soak_analysis::{Bucket, Series};
 use soak_api::{
@@ -31,7 +31,7 @@ const POD_BUCKETS: usize = 2;
 /// Returns the observations of the monitors. Starts the monitors when the run has started, and stops them when it has
 /// finished.
 pub fn observe(
-    ctx: &ControllerContext,
+    ctx: &RunContext,
     plan: &PlanResult,
     run: &SoakRun,
     status: &RunState,
@@ -75,7 +75,7 @@ fn monitor_cluster(monitor: &MonitorPlan, status: &RunState, clusters: &RunClust
 }
 
 fn monitor_context(
-    ctx: &ControllerContext,
+    ctx: &RunContext,
     plan: &Plan,
     run: &SoakRun,
     status: &RunState,
@@ -176,7 +176,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::controller::run::test_operator;
+    use crate::controller::test_operator;
 
     /// Monitors keep their parsed expressions as long as the run is active.
     #[test]
@@ -196,7 +196,7 @@ mod tests {
             let error = |namespace: &str, cache: &RunCache| {
                 let run =
                     serde_json::from_value(json!({"metadata": {"name": "r", "namespace": namespace}, "spec": spec}));
-                let clusters = cache.connections.clusters(&ctx.clusters);
+                let clusters = cache.connections.clusters(&ctx.controller.clusters);
                 observe(&ctx, &plan, &run.unwrap(), &status, (cache, &clusters)).remove("m")?.error
             };
             let caches: [RunCache; 60] = std::array::from_fn(|_| RunCache::default());

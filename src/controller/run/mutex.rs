@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use tracing::warn;
 
 use super::cache::{Task, TaskOutput, TaskResult};
-use crate::controller::ControllerContext;
+use crate::controller::run::context::RunContext;
 use soak_api::{
     SoakRun,
     names::{FINALIZER, label},
@@ -56,7 +56,7 @@ impl MutexWaiters {
 }
 
 /// Acquires the mutex, unless an active run holds it.
-pub async fn acquire(ctx: &ControllerContext, run: &SoakRun, name: &str) -> TaskResult {
+pub async fn acquire(ctx: &RunContext, run: &SoakRun, name: &str) -> TaskResult {
     match try_acquire(ctx, run, name).await {
         Ok(MutexObservation::Held) => TaskResult::Reported(TaskOutput::Mutex(MutexObservation::Held)),
         Ok(observation) => {
@@ -70,7 +70,7 @@ pub async fn acquire(ctx: &ControllerContext, run: &SoakRun, name: &str) -> Task
     }
 }
 
-async fn try_acquire(ctx: &ControllerContext, run: &SoakRun, name: &str) -> kube::Result<MutexObservation> {
+async fn try_acquire(ctx: &RunContext, run: &SoakRun, name: &str) -> kube::Result<MutexObservation> {
     let leases = lease_api(ctx, run);
     let lease = new_lease(run, name);
     match leases.create(&PostParams::default(), &lease).await {
@@ -99,11 +99,11 @@ async fn try_acquire(ctx: &ControllerContext, run: &SoakRun, name: &str) -> kube
 }
 
 /// Returns whether the run that holds a mutex still needs it. A finished run needs it until its finalizer is removed.
-async fn is_active(ctx: &ControllerContext, run: &SoakRun, name: &str, uid: Option<&str>) -> kube::Result<bool> {
+async fn is_active(ctx: &RunContext, run: &SoakRun, name: &str, uid: Option<&str>) -> kube::Result<bool> {
     if name.is_empty() {
         return Ok(false);
     }
-    let runs: Api<SoakRun> = Api::namespaced(ctx.client.clone(), &run.namespace().unwrap_or_default());
+    let runs: Api<SoakRun> = Api::namespaced(ctx.controller.client.clone(), &run.namespace().unwrap_or_default());
     let Some(holder) = runs.get_opt(name).await? else { return Ok(false) };
     let ended = holder.status.as_ref().is_some_and(|status| status.phase.is_final());
     let cleaned_up = !holder.finalizers().iter().any(|it| it == FINALIZER);
@@ -111,7 +111,7 @@ async fn is_active(ctx: &ControllerContext, run: &SoakRun, name: &str, uid: Opti
 }
 
 /// Releases the mutex if the run holds it, and reconciles the waiting runs.
-pub async fn release(ctx: &ControllerContext, run: &SoakRun, name: &str) -> TaskResult {
+pub async fn release(ctx: &RunContext, run: &SoakRun, name: &str) -> TaskResult {
     match try_release(ctx, run, name).await {
         Ok(()) => {
             let namespace = run.namespace().unwrap_or_default();
@@ -128,7 +128,7 @@ pub async fn release(ctx: &ControllerContext, run: &SoakRun, name: &str) -> Task
     }
 }
 
-async fn try_release(ctx: &ControllerContext, run: &SoakRun, name: &str) -> kube::Result<()> {
+async fn try_release(ctx: &RunContext, run: &SoakRun, name: &str) -> kube::Result<()> {
     let leases = lease_api(ctx, run);
     let Some(found) = leases.get_opt(&lease_name(name)).await? else { return Ok(()) };
     if holder(&found) != run.uid() {
@@ -144,8 +144,8 @@ async fn try_release(ctx: &ControllerContext, run: &SoakRun, name: &str) -> kube
     }
 }
 
-fn lease_api(ctx: &ControllerContext, run: &SoakRun) -> Api<Lease> {
-    Api::namespaced(ctx.client.clone(), &run.namespace().unwrap_or_default())
+fn lease_api(ctx: &RunContext, run: &SoakRun) -> Api<Lease> {
+    Api::namespaced(ctx.controller.client.clone(), &run.namespace().unwrap_or_default())
 }
 
 fn lease_name(name: &str) -> String {

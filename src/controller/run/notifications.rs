@@ -10,11 +10,9 @@ use tracing::{debug, warn};
 
 use super::{
     cache::{TaskOutput, TaskResult},
-    observe::run_identity,
-    prepare::template,
     results::{redaction, stores},
 };
-use crate::controller::ControllerContext;
+use crate::controller::run::context::{self, RunContext, run_identity};
 use soak_api::{
     SoakRun,
     checkpoint::{Notification, NotificationKind, RecordRef, StepState},
@@ -81,12 +79,7 @@ struct FailedStep {
 
 /// Sends a notification once. The engine requests it again until the receiver has accepted or rejected it. `plan` is `None` if the
 /// spec is invalid.
-pub async fn send(
-    ctx: &ControllerContext,
-    run: &SoakRun,
-    plan: Option<&Plan>,
-    notification: &Notification,
-) -> TaskResult {
+pub async fn send(ctx: &RunContext, run: &SoakRun, plan: Option<&Plan>, notification: &Notification) -> TaskResult {
     let Some(spec) = &run.spec.notifications else { return TaskResult::Retry };
     let attempt = timeout(SEND_TIMEOUT, try_send(ctx, run, plan, spec, notification)).await;
     let failure = match attempt {
@@ -98,7 +91,7 @@ pub async fn send(
     warn!(notification = notification.id, error = message, "failed to send a notification");
     let message = format!("Failed to send a notification: {message}");
     let note = ObjectEvent { type_: ObjectEventType::Warning, reason: event::NOTIFICATION_FAILED.into(), message };
-    ctx.events.record(run.object_ref(&()), note);
+    ctx.controller.events.record(run.object_ref(&()), note);
     if is_rejected {
         TaskResult::Reported(TaskOutput::NotificationSettled(notification.id.clone()))
     } else {
@@ -107,7 +100,7 @@ pub async fn send(
 }
 
 /// Checks the Secret of the receiver without sending a request to it.
-pub async fn check(ctx: &ControllerContext, run: &SoakRun) -> Result<(), SendFailure> {
+pub async fn check(ctx: &RunContext, run: &SoakRun) -> Result<(), SendFailure> {
     let Some(spec) = &run.spec.notifications else { return Ok(()) };
     let request = create_request(ctx, run, spec, "application/json", &Value::Null).await?;
     request.check_host(&ctx.step_settings.networks).map_err(|failure| {
@@ -119,7 +112,7 @@ pub async fn check(ctx: &ControllerContext, run: &SoakRun) -> Result<(), SendFai
 }
 
 async fn try_send(
-    ctx: &ControllerContext,
+    ctx: &RunContext,
     run: &SoakRun,
     plan: Option<&Plan>,
     spec: &Notifications,
@@ -163,7 +156,7 @@ async fn try_send(
 
 /// Returns the request to the receiver. Its address and token are in a Secret that the service account of the run can read.
 async fn create_request(
-    ctx: &ControllerContext,
+    ctx: &RunContext,
     run: &SoakRun,
     spec: &Notifications,
     content_type: &str,
@@ -173,7 +166,7 @@ async fn create_request(
     let invalid = |problem: String| {
         SendFailure::new(reason::SECRET_INVALID, format!("spec.notifications.secretName: Secret {name}: {problem}"))
     };
-    let secret = stores::read_secret(ctx.clusters.operator_cluster(), &run_identity(run), name).await;
+    let secret = stores::read_secret(ctx.controller.clusters.operator_cluster(), &run_identity(run), name).await;
     let secret = secret.map_err(|failure| {
         let message = format!("spec.notifications.secretName: failed to read Secret {name}: {failure}");
         SendFailure::new(failure.class.reason(), message)
@@ -207,7 +200,7 @@ fn scope(run: &SoakRun, plan: Option<&Plan>) -> Scope {
 }
 
 /// Returns the failed step of a section from its record. Without the record, the result is empty.
-async fn failed_step(ctx: &ControllerContext, run: &SoakRun, record: RecordRef) -> FailedStep {
+async fn failed_step(ctx: &RunContext, run: &SoakRun, record: RecordRef) -> FailedStep {
     match timeout(RECORD_TIMEOUT, read_record(ctx, run, record)).await {
         Ok(Ok(Some(record))) => find_failed_step(&record),
         Ok(Ok(None)) | Err(_) => FailedStep::default(),
@@ -218,17 +211,13 @@ async fn failed_step(ctx: &ControllerContext, run: &SoakRun, record: RecordRef) 
     }
 }
 
-async fn read_record(
-    ctx: &ControllerContext,
-    run: &SoakRun,
-    record: RecordRef,
-) -> Result<Option<CycleRecord>, StoreError> {
+async fn read_record(ctx: &RunContext, run: &SoakRun, record: RecordRef) -> Result<Option<CycleRecord>, StoreError> {
     let part = RecordPart::from((record.section, record.cycle));
-    let reference = template::run_ref(run, run.status.as_ref().map_or(0, |status| status.attempt));
+    let reference = context::run_ref(run, run.status.as_ref().map_or(0, |status| status.attempt));
     if let Some(stored) = ctx.stores.config_maps.get(&reference, part).await? {
         return Ok(stored.cycle().ok());
     }
-    match ctx.stores.object_store(ctx.clusters.operator_cluster(), run).await? {
+    match ctx.stores.object_store(ctx.controller.clusters.operator_cluster(), run).await? {
         Some(objects) => objects.section_record(&reference, part).await,
         None => Ok(None),
     }

@@ -9,7 +9,7 @@ use super::{
     monitors,
     prepare::plans::PlanResult,
 };
-use crate::controller::ControllerContext;
+use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::steps::{self, RunIdentity, StepContext};
 use soak_api::{
     SoakRun,
@@ -18,14 +18,11 @@ use soak_api::{
 };
 use soak_expr::Scope;
 use soak_limits::clock;
-use soak_net::cluster::{
-    OPERATOR_CLUSTER,
-    connections::{ConnectionHealth, RunClusters},
-};
+use soak_net::cluster::{OPERATOR_CLUSTER, connections::RunClusters};
 use soak_plan::{ClusterObservation, Observations, Plan, StepKey, StepObservation};
 
 /// Returns the current observations of a run.
-pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache: &RunCache) -> Observations {
+pub fn observe(ctx: &RunContext, plan: &PlanResult, run: &SoakRun, cache: &RunCache) -> Observations {
     let namespace = run.metadata.namespace.as_deref().unwrap_or_default();
     let uid = run.metadata.uid.as_deref().unwrap_or_default();
     let status = run.status.clone().unwrap_or_default();
@@ -37,14 +34,14 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
     } else if let Ok(plan) = plan {
         let identity = run_identity(run);
         cache.connections.connect(
-            &ctx.clusters,
+            &ctx.controller.clusters,
             plan,
             &identity.account(),
             &identity.run_ref(),
             &status.tracked_objects,
         );
     }
-    let clusters = cache.connections.clusters(&ctx.clusters);
+    let clusters = cache.connections.clusters(&ctx.controller.clusters);
     if cache.connections.update_health(&clusters) {
         cache.clear_all_backoffs();
     }
@@ -62,33 +59,20 @@ pub fn observe(ctx: &ControllerContext, plan: &PlanResult, run: &SoakRun, cache:
         }
         _ => BTreeMap::new(),
     };
-    let reconnected_at = ctx.clusters.operator_cluster().pods.reconnected_at().max(cache.failures.interrupted_at());
     Observations {
         since: Some(cache.observed_since()),
-        interrupted_at: reconnected_at.max(soak_limits::clock::resumed_at()),
-        reconnected_at,
-        request_failed_at: cached.request_failed_at,
-        // The reconciler knows the stored spec.
-        spec_changed: false,
+        outages: ctx.controller.clusters.operator_cluster().pods.outages().and(&cache.failures.outages()),
         steps,
         outdated_steps,
-        validation: cached.validation,
-        record_section: cached.record.0,
-        record: cached.record.1,
-        summary: cached.summary,
-        uploads: cached.forwarding,
-        deleted_objects: cached.deleted_objects,
-        pending_deletions: cached.deletion_problems,
-        settled_notifications: cached.settled_notifications,
         monitors,
         workers: cache.workers.observe(status.attempt),
         clusters: plan.as_ref().map(|plan| observe_clusters(ctx, plan, run, &clusters)).unwrap_or_default(),
-        mutex: cached.mutex,
         pods: clusters
             .all()
             .filter(|(_, cluster)| cluster.pods.is_synced())
             .flat_map(|(target, cluster)| steps::observe_pods(target, cluster, namespace, uid))
             .collect(),
+        ..cached
     }
 }
 
@@ -98,7 +82,7 @@ fn is_completed(run: &SoakRun, status: &RunState) -> bool {
 }
 
 fn observe_clusters(
-    ctx: &ControllerContext,
+    ctx: &RunContext,
     plan: &Plan,
     run: &SoakRun,
     clusters: &RunClusters,
@@ -114,32 +98,21 @@ fn observe_clusters(
                 cluster_id: OPERATOR_CLUSTER.into(),
                 ..ClusterObservation::default()
             },
-            Some((
-                cluster,
-                ConnectionHealth {
-                    is_reachable: reachable,
-                    reason,
-                    message,
-                    version,
-                    latency_milliseconds,
-                    checked_at,
-                    outage,
-                },
-            )) => ClusterObservation {
-                reachable: *reachable,
-                reason: reason.clone(),
-                message: message.clone(),
-                version: version.clone(),
-                latency_milliseconds: *latency_milliseconds,
-                checked_at: *checked_at,
-                outage: outage.clone(),
+            Some((cluster, health)) => ClusterObservation {
+                reachable: health.is_reachable,
+                reason: health.reason.clone(),
+                message: health.message.clone(),
+                version: health.version.clone(),
+                latency_milliseconds: health.latency_milliseconds,
+                checked_at: health.checked_at,
+                outages: health.outages.clone(),
                 cluster_id: cluster.as_ref().map_or_else(String::new, |cluster| cluster.identity.to_string()),
                 secret: target.secret_ref.as_ref().map_or_else(String::new, |it| format!("{}/{}", it.name, it.key)),
                 pods_unknown: target.runs_pods
                     && match cluster {
                         Some(cluster) => !cluster.pods.is_synced(),
                         // The Secret was deleted with the run, so only earlier connections can show pods.
-                        None if deleting && reason == reason::SECRET_NOT_FOUND => {
+                        None if deleting && health.reason == reason::SECRET_NOT_FOUND => {
                             clusters.previous_clusters.values().any(|cluster| !cluster.pods.is_synced())
                         }
                         None => true,
@@ -152,7 +125,7 @@ fn observe_clusters(
 }
 
 fn observe_steps(
-    ctx: &ControllerContext,
+    ctx: &RunContext,
     plan: &Plan,
     run: &SoakRun,
     status: &RunState,
@@ -192,8 +165,8 @@ fn observe_steps(
 
 /// Returns the next time at which a pending pod times out, for example because its image can't be pulled. No watch
 /// event reports this.
-pub fn next_pending_deadline(ctx: &ControllerContext, cache: &RunCache, run: &SoakRun) -> Option<DateTime<Utc>> {
-    let clusters = cache.connections.clusters(&ctx.clusters);
+pub fn next_pending_deadline(ctx: &RunContext, cache: &RunCache, run: &SoakRun) -> Option<DateTime<Utc>> {
+    let clusters = cache.connections.clusters(&ctx.controller.clusters);
     let active_steps = run.status.as_ref().map(RunState::live_steps).unwrap_or_default();
     let identity = run_identity(run);
     let now = clock::now();
@@ -204,21 +177,10 @@ pub fn next_pending_deadline(ctx: &ControllerContext, cache: &RunCache, run: &So
         .min()
 }
 
-/// Returns the identity of the run for its steps.
-pub fn run_identity(run: &SoakRun) -> RunIdentity {
-    let metadata = &run.metadata;
-    RunIdentity {
-        name: metadata.name.clone().unwrap_or_default(),
-        namespace: metadata.namespace.clone().unwrap_or_default(),
-        uid: metadata.uid.clone().unwrap_or_default(),
-        service_account: run.spec.service_account_name.clone(),
-    }
-}
-
 /// Returns the context to start and observe an active step attempt. Returns `None` if the spec has no such step or its
 /// cluster is not available.
 pub fn step_context<'a>(
-    ctx: &'a ControllerContext,
+    ctx: &'a RunContext,
     plan: &'a Plan,
     status: &RunState,
     identity: &'a RunIdentity,

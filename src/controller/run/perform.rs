@@ -19,59 +19,34 @@ use tracing::{Instrument, debug, info_span, warn};
 use super::{
     cache::{RunCache, Task, TaskOutput, TaskResult, UNKNOWN_CHECK_DELAY, ValidationKey},
     mutex, notifications,
-    observe::{run_identity, step_context},
+    observe::step_context,
     prepare::plans::PlanResult,
     results::{records, redaction},
 };
-use crate::controller::ControllerContext;
+use crate::controller::{
+    driver::machine::is_recent,
+    run::context::{RunContext, TaskContext, run_identity},
+};
 use soak_actions::steps::{self, DeleteResult};
-use soak_api::{RunState, SoakRun, checkpoint::TrackedObject, spec::step::StartBehavior};
-use soak_expr::Scope;
-use soak_limits::fair::{self, FairPermit};
+use soak_api::{SoakRun, checkpoint::TrackedObject, spec::step::StartBehavior};
+use soak_limits::{
+    clock,
+    fair::{self, FairPermit},
+};
 use soak_net::cluster::{
     Cluster,
     error::{ApiFailure, Class},
 };
 use soak_plan::{Effect, Plan, StepKey, StepObservation, object_key};
 
-/// Maximum age of a stored intent when its step starts. Another replica that becomes the leader gives up an intent
-/// without objects after [`UNKNOWN_CHECK_DELAY`]. A process that was suspended in the meantime must not start the step
-/// after that.
-const INTENT_TTL: Duration = Duration::from_secs(3);
-
 /// Maximum time for which a reconcile waits for its tasks. A task that takes longer requests the next reconcile.
 const WAIT_TIMEOUT: Duration = Duration::from_millis(100);
-
-/// Time within which the API server usually accepts a request to stop a step or delete an object. A longer delay counts as an outage.
-/// This time must be long enough for the operator to confirm that a resource kind doesn't exist.
-const USUAL_REQUEST_TIME: Duration = Duration::from_secs(7);
-
-/// Data that a task needs, with the version of the run that requested the effect.
-#[derive(Clone)]
-pub struct TaskContext {
-    pub ctx: Arc<ControllerContext>,
-    pub plan: Arc<Plan>,
-    pub run: Arc<SoakRun>,
-    /// Time at which this reconcile sent its last write of the run, or `None` if it has not written the run.
-    pub written_at: Option<Instant>,
-    /// Variables of the current section. The tasks of a decision share them, because there can be hundreds of tasks.
-    scope: Arc<OnceLock<Scope>>,
-}
-
-impl TaskContext {
-    /// Returns the status of the run and the variables of a step, or `None` if the run has no status.
-    fn step_scope(&self, key: &StepKey) -> Option<(&RunState, Scope)> {
-        let status = self.run.status.as_ref()?;
-        let section = self.scope.get_or_init(|| soak_plan::scope(&self.plan, &self.run, status));
-        Some((status, soak_plan::step_scope(&self.plan, key, section).into_owned()))
-    }
-}
 
 /// Starts the tasks that are not running yet, and waits for them for a short time. Returns whether a task has finished in
 /// this time. If so, the caller must decide again, because a task requests a reconcile only if it finishes after the wait.
 /// The tasks keep `memory` as long as the run and the plan.
 pub async fn perform(
-    ctx: &Arc<ControllerContext>,
+    ctx: &Arc<RunContext>,
     plan: &PlanResult,
     run: &Arc<SoakRun>,
     memory: &Arc<FairPermit>,
@@ -206,20 +181,16 @@ async fn run_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, effect:
         Effect::StopStep(key) => {
             let identity = run_identity(run);
             let Some((status, scope)) = task_ctx.step_scope(&key) else { return TaskResult::Retry };
-            let clusters = cache.connections.clusters(&ctx.clusters);
+            let clusters = cache.connections.clusters(&ctx.controller.clusters);
             let Some(context) = step_context(ctx, plan, status, &identity, &clusters, &key, &scope) else {
                 return TaskResult::Retry;
             };
-            let sent_at = Instant::now();
-            let had_outage = match steps::stop(&context).await {
-                Ok(()) => sent_at.elapsed() > USUAL_REQUEST_TIME,
-                Err(failure) => {
-                    warn!(step = key.step, %failure, "failed to stop a step");
-                    failure.class == Class::Transient
+            let sent_at = clock::now();
+            if let Err(failure) = steps::stop(&context).await {
+                warn!(step = key.step, %failure, "failed to stop a step");
+                if failure.class == Class::Transient {
+                    cache.record_failed_request(sent_at);
                 }
-            };
-            if had_outage {
-                cache.record_failed_request();
             }
             // The engine repeats the stop request while the step is active. The backoff limits the number of requests.
             TaskResult::Retry
@@ -238,7 +209,7 @@ async fn run_step_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, ke
     let TaskContext { ctx, plan, run, .. } = task_ctx;
     let identity = run_identity(run);
     let Some((status, scope)) = task_ctx.step_scope(&key) else { return TaskResult::Retry };
-    let clusters = cache.connections.clusters(&ctx.clusters);
+    let clusters = cache.connections.clusters(&ctx.controller.clusters);
     let Some(context) = step_context(ctx, plan, status, &identity, &clusters, &key, &scope) else {
         if !matches!(task, Task::Start(_)) {
             return TaskResult::Retry;
@@ -269,10 +240,12 @@ async fn run_step_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, ke
                 let observation = redactor.redact_observation(StepObservation::RequestFailed { message });
                 return TaskResult::Failed(TaskOutput::Step(Box::new((key, observation, None))));
             }
+            let sent_at = clock::now();
             let started = steps::begin(&context).await;
             if matches!(started.observation, StepObservation::RequestFailed { .. } | StepObservation::ResultUnknown) {
                 // The server did not respond, so the operator checks the connection.
                 context.cluster.check_connection();
+                cache.record_failed_request(sent_at);
             }
             (started.observation, started.handle)
         }
@@ -304,19 +277,14 @@ pub fn starts_read_only(plan: &Plan, key: &StepKey) -> bool {
     step.is_some_and(|step| step.action.behavior().start == StartBehavior::ReadOnly)
 }
 
-/// Returns whether a write is so recent that no other replica can have given up its intents.
-pub fn is_recent(written_at: Option<Instant>) -> bool {
-    written_at.is_some_and(|at| at.elapsed() < INTENT_TTL)
-}
-
 /// Returns whether the stored intent of a step allows the step to start.
 fn is_intent_valid(task_ctx: &TaskContext, key: &StepKey) -> bool {
     is_recent(task_ctx.written_at) || starts_read_only(&task_ctx.plan, key)
 }
 
 /// Performs effects that must continue even if the spec is invalid.
-async fn run_task_without_plan(ctx: &ControllerContext, cache: &RunCache, run: &SoakRun, effect: Effect) -> TaskResult {
-    let clusters = cache.connections.clusters(&ctx.clusters);
+async fn run_task_without_plan(ctx: &RunContext, cache: &RunCache, run: &SoakRun, effect: Effect) -> TaskResult {
+    let clusters = cache.connections.clusters(&ctx.controller.clusters);
     match effect {
         Effect::StopPod { name, uid, cluster: cluster_name } => {
             let stopped = match clusters.get(&cluster_name) {
@@ -355,11 +323,10 @@ async fn run_task_without_plan(ctx: &ControllerContext, cache: &RunCache, run: &
 
 async fn delete_object(cluster: &Cluster, cache: &RunCache, run: &SoakRun, object: &TrackedObject) -> TaskResult {
     let Some(status) = &run.status else { return TaskResult::Retry };
-    let sent_at = Instant::now();
+    let sent_at = clock::now();
     let result = steps::delete_tracked_object(cluster, &run_identity(run), object, status).await;
-    let is_accepted = matches!(result, DeleteResult::Deleted | DeleteResult::Deleting { .. });
-    if matches!(result, DeleteResult::Failed { .. }) || is_accepted && sent_at.elapsed() > USUAL_REQUEST_TIME {
-        cache.record_failed_request();
+    if matches!(result, DeleteResult::Failed { .. }) {
+        cache.record_failed_request(sent_at);
     }
     match result {
         DeleteResult::Deleted | DeleteResult::NotOwned | DeleteResult::KindNotServed => {
@@ -379,7 +346,7 @@ async fn delete_object(cluster: &Cluster, cache: &RunCache, run: &SoakRun, objec
 /// Retries the deletion of an object whose cluster is not available. Gives up if the credentials were deleted with the
 /// namespace of the run.
 async fn handle_missing_cluster(
-    ctx: &ControllerContext,
+    ctx: &RunContext,
     run: &SoakRun,
     object: &TrackedObject,
     failure: &ApiFailure,
@@ -387,7 +354,7 @@ async fn handle_missing_cluster(
     let object = object_key(object);
     let namespace = run.namespace().unwrap_or_default();
     if run.metadata.deletion_timestamp.is_some()
-        && ctx.clusters.operator_cluster().is_namespace_terminating(&namespace).await
+        && ctx.controller.clusters.operator_cluster().is_namespace_terminating(&namespace).await
     {
         warn!(object, %failure, "object left behind: the credentials for its cluster were deleted with the namespace");
         return TaskResult::Reported(TaskOutput::ObjectDeleted(object));
@@ -396,8 +363,8 @@ async fn handle_missing_cluster(
     TaskResult::Pending(TaskOutput::ObjectNotDeleted(object, failure.message.clone()))
 }
 
-async fn delete_run(ctx: &ControllerContext, run: &SoakRun) -> TaskResult {
-    let runs: Api<SoakRun> = Api::namespaced(ctx.client.clone(), &run.namespace().unwrap_or_default());
+async fn delete_run(ctx: &RunContext, run: &SoakRun) -> TaskResult {
+    let runs: Api<SoakRun> = Api::namespaced(ctx.controller.client.clone(), &run.namespace().unwrap_or_default());
     let parameters = DeleteParams {
         preconditions: Some(Preconditions { uid: run.uid(), resource_version: None }),
         ..DeleteParams::background()
@@ -427,7 +394,8 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::controller::run::test_operator;
+    use crate::controller::test_operator;
+    use soak_api::RunState;
     use soak_plan::{Observations, Validation};
 
     #[test]

@@ -6,11 +6,8 @@ use kube::runtime::reflector::ObjectRef;
 use parking_lot::Mutex;
 use tokio::task::AbortHandle;
 
-use super::{
-    observe::run_identity,
-    results::redaction::{self, Redactor},
-};
-use crate::controller::ControllerContext;
+use super::results::redaction::{self, Redactor};
+use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::steps::{Assignment, Supervisor, WorkerHandle, worker_manifest};
 use soak_analysis::load::{End, Tick};
 use soak_api::{
@@ -55,7 +52,7 @@ impl Workers {
     }
 
     /// Starts to follow a worker of the status, unless a task does so already.
-    pub fn run(&self, ctx: &Arc<ControllerContext>, plan: &Arc<Plan>, run: &Arc<SoakRun>, number: u32) {
+    pub fn run(&self, ctx: &Arc<RunContext>, plan: &Arc<Plan>, run: &Arc<SoakRun>, number: u32) {
         let Some(status) = &run.status else { return };
         self.0.lock().entry((status.attempt, number)).or_insert_with(|| {
             let handle = Arc::new(WorkerHandle::default());
@@ -85,13 +82,7 @@ fn find_slot(status: &RunState, number: u32) -> Option<(&LoadStatus, u32, &Slot)
     })
 }
 
-async fn follow(
-    ctx: Arc<ControllerContext>,
-    plan: Arc<Plan>,
-    run: Arc<SoakRun>,
-    number: u32,
-    handle: Arc<WorkerHandle>,
-) {
+async fn follow(ctx: Arc<RunContext>, plan: Arc<Plan>, run: Arc<SoakRun>, number: u32, handle: Arc<WorkerHandle>) {
     let Some(status) = &run.status else { return };
     let Some((load, index, slot @ Slot { worker: Some(worker), .. })) = find_slot(status, number) else { return };
     let Some((step, load_plan)) = plan.load_step(&load.name).and_then(|step| Some((step, step.load.as_ref()?))) else {
@@ -102,7 +93,7 @@ async fn follow(
     let (wakeups, object, known) = (ctx.wakeups.clone(), ObjectRef::from_obj(&*run), names.clone());
     let supervisor = Supervisor {
         handle,
-        cluster: ctx.clusters.operator_cluster().clone(),
+        cluster: ctx.controller.clusters.operator_cluster().clone(),
         pod: worker_name(&identity.name, &identity.uid, status.attempt, &load.name, number),
         run: identity,
         wake: Box::new(move || wakeups.add(object.clone())),

@@ -9,13 +9,13 @@ use kube::{
 use serde_json::json;
 
 use super::{ScheduleReconciler, cache::Task};
-use crate::controller::{driver::ReconcileError, run::perform};
+use crate::controller::driver::{ReconcileError, machine};
 use soak_api::{
     SoakRun, SoakTemplate,
     names::{GROUP, reason},
     spec::{fields::check_run, soakschedule::ConcurrencyPolicy},
 };
-use soak_engine::schedule::{Problem, ScheduleEffect, ScheduleObservation};
+use soak_engine::schedule::{Problem, ScheduleEffect};
 use soak_expr::blocking::run_blocking;
 use soak_limits::clock;
 use soak_net::cluster::{
@@ -26,11 +26,6 @@ use soak_net::cluster::{
     object::{ObjectClient, PatchKind, WriteMode},
 };
 use soak_plan::{Plan, PlanError, run::template};
-
-/// Returns the tasks for which failures are cached.
-pub(super) fn tasks(effects: &[ScheduleEffect]) -> Vec<Task> {
-    effects.iter().filter_map(task_for).collect()
-}
 
 fn task_for(effect: &ScheduleEffect) -> Option<Task> {
     Some(match effect {
@@ -44,22 +39,11 @@ fn task_for(effect: &ScheduleEffect) -> Option<Task> {
 
 impl ScheduleReconciler<'_> {
     /// Performs the effects of a decision. Returns whether there are new observations.
-    pub(super) async fn perform(
-        &mut self,
-        effects: Vec<ScheduleEffect>,
-        observation: &ScheduleObservation,
-    ) -> Result<bool, ReconcileError> {
-        let mut has_changed = false;
+    pub(super) async fn perform_effects(&mut self, effects: Vec<ScheduleEffect>) -> Result<bool, ReconcileError> {
+        let (mut has_changed, had_problem) = (false, self.cache.upkeep_problem().is_some());
+        self.cache.retain_tasks(&effects.iter().filter_map(task_for).collect::<Vec<_>>());
         for effect in effects {
-            let Some(task) = task_for(&effect) else {
-                if let ScheduleEffect::EmitEvent(event) = effect {
-                    self.ctx.controller.events.record(self.schedule.object_ref(&()), event);
-                }
-                continue;
-            };
-            if self.cache.is_backing_off(&task) {
-                continue;
-            }
+            let Some(task) = task_for(&effect).filter(|task| !self.cache.is_backing_off(task)) else { continue };
             let done = match effect {
                 ScheduleEffect::EmitEvent(_) => continue,
                 ScheduleEffect::Validate => {
@@ -70,8 +54,8 @@ impl ScheduleReconciler<'_> {
                 }
                 ScheduleEffect::Create { name, scheduled_at } => {
                     // The intent must be recent, so that no other replica has already created the run.
-                    if !perform::is_recent(self.written_at) {
-                        self.write_status().await?;
+                    if !machine::is_recent(self.written_at) {
+                        machine::write_status(self).await?;
                     }
                     let manifest = self.schedule.run(&name, Some(scheduled_at));
                     let result = self.create_run(&name, &manifest).await?;
@@ -83,7 +67,7 @@ impl ScheduleReconciler<'_> {
             };
             match done {
                 Ok(()) => {
-                    has_changed |= observation.maintenance_error.is_some();
+                    has_changed |= had_problem;
                     self.cache.record_success(&task);
                 }
                 Err(problem) => has_changed |= self.cache.record_failure(task, problem),

@@ -1,5 +1,6 @@
-//! Controller of `SoakSchedule`. A reconcile observes the runs, asks the engine for a decision, writes the status and
-//! performs the effects. It repeats these steps while they have immediate results.
+//! Controller of `SoakSchedule`. It observes the runs of a schedule, and waits for its effects within the reconcile.
+//!
+//! This folder may use [`driver`] and [`watched`](super::watched), but no other controller.
 
 mod cache;
 mod effects;
@@ -10,7 +11,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chrono::SubsecRound;
 use futures::TryStreamExt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{
@@ -24,24 +24,28 @@ use kube::{
 use tracing::{Instrument, info_span};
 
 use super::{
-    ControllerContext,
-    driver::{self, Caches, ReconcileError, Reconciler, Turn, backoff::Backoff, queue::Action, watch, write},
-    watched::{cached_object::Cached, cached_run::CachedRun, content},
+    driver::{self, Caches, ReconcileError, Reconciler, Turn, backoff::Backoff, queue::Action, watch},
+    watched::content,
 };
-use crate::telemetry::ScheduleState;
+use crate::{
+    controller::{
+        driver::{
+            ControllerContext, ReconcileFailures,
+            machine::{self, Machine, Sorted},
+        },
+        watched::{Cached, run::CachedRun},
+    },
+    telemetry::ScheduleState,
+};
 use cache::{BACKOFF, ScheduleCache, Task};
 use soak_api::{SoakSchedule, SoakScheduleStatus};
-use soak_engine::schedule::{self, RunObservation, ScheduleDecision, ScheduleObservation};
-use soak_limits::{clock, fair::FairSemaphore};
+use soak_engine::schedule::{self, RunObservation, ScheduleDecision, ScheduleEffect, ScheduleObservation};
+use soak_limits::fair::FairSemaphore;
 
 pub(super) use owned_runs::OwnedRuns;
 
-/// Maximum number of decisions in one reconcile, so that other schedules are reconciled as well.
-const MAX_ROUNDS: usize = 16;
 /// Maximum number of schedules that are reconciled concurrently. One namespace gets at most half of them.
 const MAX_CONCURRENT_RECONCILES: usize = 16;
-/// Interval of reconciles without an event. Lost watch events delay a schedule only for this time.
-const RESYNC_INTERVAL: Duration = Duration::from_mins(5);
 /// Delay before the next reconcile while the watch has not returned all runs.
 const SYNC_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -49,7 +53,7 @@ type CachedSchedule = Cached<SoakSchedule>;
 
 /// State that all reconciles of schedules share.
 struct ScheduleContext {
-    controller: Arc<ControllerContext>,
+    controller: ControllerContext,
     owned_runs: OwnedRuns,
     caches: Caches<ScheduleCache>,
     permits: FairSemaphore,
@@ -57,7 +61,7 @@ struct ScheduleContext {
 
 /// Reconciles schedules until `shutdown` completes.
 pub(super) async fn run(
-    ctx: Arc<ControllerContext>,
+    ctx: ControllerContext,
     namespace: Option<String>,
     owned_runs: OwnedRuns,
     shutdown: impl Future<Output = ()> + Send + Sync + 'static,
@@ -83,7 +87,7 @@ pub(super) async fn run(
 }
 
 impl Reconciler for ScheduleContext {
-    type Object = CachedSchedule;
+    type Kind = SoakSchedule;
     type Cache = ScheduleCache;
 
     const BACKOFF: Backoff = BACKOFF;
@@ -99,7 +103,7 @@ impl Reconciler for ScheduleContext {
     async fn acquire_turn(&self, cached: &CachedSchedule) -> Result<Turn, ReconcileError> {
         let namespace = cached.meta().namespace.clone().unwrap_or_default();
         let permit = self.permits.acquire(&namespace).await;
-        let memory = super::acquire_spec_memory(&namespace, cached.parsed_size()).await;
+        let memory = driver::acquire_spec_memory(&namespace, cached.parsed_size()).await;
         Ok(Turn { namespace, _permits: vec![permit, memory] })
     }
 
@@ -144,21 +148,7 @@ impl ScheduleReconciler<'_> {
         }
         self.cache.reset_if_changed(self.schedule.metadata.generation.unwrap_or(0), self.status().observed_generation);
         self.find_missing_runs().await?;
-        for _ in 0..MAX_ROUNDS {
-            let observation = self.observe();
-            // The status has times in milliseconds. More precise times would look like a change.
-            let now = clock::now().trunc_subsecs(3);
-            let ScheduleDecision { status, effects, wake_at } = schedule::decide(&self.schedule, &observation, now);
-            self.store_status(status).await?;
-            self.cache.retain_tasks(&effects::tasks(&effects));
-            self.update_metrics();
-            if !self.perform(effects, &observation).await? {
-                let by_time = wake_at.map(clock::until);
-                let next = by_time.into_iter().chain(self.cache.next_retry()).min();
-                return Ok(Action::Requeue(next.map_or(RESYNC_INTERVAL, |next| next.min(RESYNC_INTERVAL))));
-            }
-        }
-        Ok(Action::Requeue(Duration::ZERO))
+        machine::reconcile(self).await
     }
 
     fn update_metrics(&self) {
@@ -230,33 +220,46 @@ impl ScheduleReconciler<'_> {
         run.schedule().filter(|(_, uid)| self.schedule.uid().as_deref() == Some(*uid))?;
         Some((run.observation()?, run.meta().resource_version.clone().unwrap_or_default()))
     }
+}
 
-    /// Writes the status if it has changed.
-    async fn store_status(&mut self, status: SoakScheduleStatus) -> Result<(), ReconcileError> {
-        if self.schedule.status.as_ref() == Some(&status) {
-            return Ok(());
-        }
-        self.schedule.status = Some(status);
-        self.write_status().await
+impl Machine for ScheduleReconciler<'_> {
+    type Kind = SoakSchedule;
+    type Effect = ScheduleEffect;
+
+    fn context(&self) -> (&ControllerContext, &ReconcileFailures) {
+        (&self.ctx.controller, (**self.cache).as_ref())
     }
 
-    /// Replaces the stored status.
-    ///
-    /// # Errors
-    ///
-    /// Returns a conflict and writes nothing if the resourceVersion of the stored schedule has changed.
-    async fn write_status(&mut self) -> Result<(), ReconcileError> {
-        let sent_at = Instant::now();
-        let written = write::replace_status(&self.ctx.controller.client, &self.schedule).await;
-        self.ctx.controller.metrics.record_status_write(driver::write_result(&written));
-        match written {
-            Ok(metadata) => self.schedule.metadata = metadata,
-            // The schedule was deleted, so it must not create further runs.
-            Err(kube::Error::Api(status)) if status.code == 404 => return Err(ReconcileError::Conflict),
-            Err(error) => return Err(driver::api_error(error)),
+    fn object(&self) -> &SoakSchedule {
+        &self.schedule
+    }
+
+    fn object_mut(&mut self) -> &mut SoakSchedule {
+        &mut self.schedule
+    }
+
+    fn decide(&mut self) -> Option<ScheduleDecision> {
+        Some(schedule::decide(&self.schedule, &self.observe(), machine::now()))
+    }
+
+    fn sort(effect: ScheduleEffect) -> Sorted<ScheduleEffect> {
+        match effect {
+            ScheduleEffect::EmitEvent(event) => Sorted::Event(event),
+            effect => Sorted::Own(effect),
         }
+    }
+
+    async fn perform(&mut self, effects: Vec<ScheduleEffect>, _: Instant) -> Result<bool, ReconcileError> {
+        self.perform_effects(effects).await
+    }
+
+    fn record_write(&mut self, sent_at: Instant) {
         self.written_at = Some(sent_at);
-        Ok(())
+    }
+
+    fn finish(&self, _: Instant) -> (Option<Duration>, bool) {
+        self.update_metrics();
+        (self.cache.next_retry(), false)
     }
 }
 
@@ -269,7 +272,7 @@ mod tests {
     use tokio::{sync::Semaphore, time::timeout};
 
     use super::*;
-    use crate::controller::run::test_operator::{self, Parts, event, watch};
+    use crate::controller::test_operator::{self, Parts, event, watch};
 
     /// Status writes that the simulated API server has received.
     struct Writes {

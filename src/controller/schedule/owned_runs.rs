@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use crate::controller::{
     driver::wakeups::Wakeups,
-    watched::{cached_object::Cached, cached_run::CachedRun},
+    watched::{Cached, run::CachedRun},
 };
 use soak_api::SoakSchedule;
 use soak_engine::schedule::RunObservation;

@@ -2,9 +2,12 @@
 //!
 //! This folder may use [`driver`](super::driver) and [`watched`](super::watched), but no other controller.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
-use chrono::SubsecRound;
 use futures::stream;
 use kube::{
     Resource,
@@ -12,20 +15,25 @@ use kube::{
 };
 
 use super::{
-    ControllerContext,
     driver::{
         self, Caches, ReconcileError, ReconcileFailures, Reconciler, Turn, backoff::Backoff, queue::Action, watch,
-        write,
     },
-    watched::{cached_object::Cached, content},
+    watched::content,
+};
+use crate::controller::{
+    driver::{
+        ControllerContext,
+        machine::{self, Machine, Sorted, Status},
+    },
+    watched::Cached,
 };
 use soak_api::SoakTemplate;
-use soak_limits::clock;
+use soak_engine::Decision;
 use soak_plan::run::template;
 
 /// Controller of `SoakTemplate`.
 struct TemplateController {
-    ctx: Arc<ControllerContext>,
+    ctx: ControllerContext,
     caches: Caches<TemplateCache>,
 }
 
@@ -40,7 +48,7 @@ impl AsRef<ReconcileFailures> for TemplateCache {
 
 /// Reconciles templates until `shutdown` completes.
 pub(super) async fn run(
-    ctx: Arc<ControllerContext>,
+    ctx: ControllerContext,
     namespace: Option<String>,
     shutdown: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
@@ -52,7 +60,7 @@ pub(super) async fn run(
 }
 
 impl Reconciler for TemplateController {
-    type Object = Cached<SoakTemplate>;
+    type Kind = SoakTemplate;
     type Cache = TemplateCache;
 
     const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_mins(1) };
@@ -67,25 +75,59 @@ impl Reconciler for TemplateController {
 
     async fn acquire_turn(&self, cached: &Cached<SoakTemplate>) -> Result<Turn, ReconcileError> {
         let namespace = cached.meta().namespace.clone().unwrap_or_default();
-        let memory = super::acquire_spec_memory(&namespace, cached.parsed_size()).await;
+        let memory = driver::acquire_spec_memory(&namespace, cached.parsed_size()).await;
         Ok(Turn { namespace, _permits: vec![memory] })
     }
 
-    async fn reconcile(&self, cached: &Cached<SoakTemplate>, _: &Arc<TemplateCache>) -> Result<Action, ReconcileError> {
+    async fn reconcile(
+        &self,
+        cached: &Cached<SoakTemplate>,
+        cache: &Arc<TemplateCache>,
+    ) -> Result<Action, ReconcileError> {
         match cached.parse() {
-            Ok(template) => store_status(&self.ctx, &template).await,
+            Ok(template) if template.metadata.deletion_timestamp.is_some() => Ok(Action::AwaitChange),
+            Ok(template) => machine::reconcile(TemplateReconciler { ctx: &self.ctx, cache, template }).await,
             Err(error) => Ok(driver::report_invalid(&self.ctx, cached, &error)),
         }
     }
 }
 
-async fn store_status(ctx: &ControllerContext, template: &SoakTemplate) -> Result<Action, ReconcileError> {
-    let status = Some(template::status(template, clock::now().trunc_subsecs(3)));
-    if template.metadata.deletion_timestamp.is_some() || status == template.status {
-        return Ok(Action::AwaitChange);
+/// One reconcile of a template.
+struct TemplateReconciler<'a> {
+    ctx: &'a ControllerContext,
+    cache: &'a TemplateCache,
+    template: SoakTemplate,
+}
+
+impl Machine for TemplateReconciler<'_> {
+    type Kind = SoakTemplate;
+    type Effect = Infallible;
+
+    fn context(&self) -> (&ControllerContext, &ReconcileFailures) {
+        (self.ctx, &self.cache.0)
     }
-    let written = write::replace_status(&ctx.client, &SoakTemplate { status, ..template.clone() }).await;
-    ctx.metrics.record_status_write(driver::write_result(&written));
-    written.map_err(driver::api_error)?;
-    Ok(Action::AwaitChange)
+
+    fn object(&self) -> &SoakTemplate {
+        &self.template
+    }
+
+    fn object_mut(&mut self) -> &mut SoakTemplate {
+        &mut self.template
+    }
+
+    fn decide(&mut self) -> Option<Decision<Status<Self>, Infallible>> {
+        Some(Decision { status: template::status(&self.template, machine::now()), effects: Vec::new(), wake_at: None })
+    }
+
+    fn sort(effect: Infallible) -> Sorted<Infallible> {
+        match effect {}
+    }
+
+    async fn perform(&mut self, _: Vec<Infallible>, _: Instant) -> Result<bool, ReconcileError> {
+        Ok(false)
+    }
+
+    fn finish(&self, _: Instant) -> (Option<Duration>, bool) {
+        (None, true)
+    }
 }

@@ -3,14 +3,14 @@
 
 use std::{fmt::Debug, sync::Arc};
 
-use k8s_openapi::{NamespaceResourceScope, apimachinery::pkg::apis::meta::v1::ObjectMeta};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{
     Api, Client, Resource,
     api::ListParams,
     runtime::reflector::{ObjectRef, Store},
 };
-use serde::de::DeserializeOwned;
 
+use super::{Cached, Watched};
 use soak_limits::memory::CacheMemory;
 
 /// Maximum length of a spec and a status that don't count towards the memory of their namespace, in bytes. Those of most runs are shorter.
@@ -48,26 +48,12 @@ impl Content {
     }
 }
 
-/// Object in the cache of a watch.
-pub(crate) trait CachedObject:
-    Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned + Send + Sync + 'static
-{
-    /// Counts the spec and the status towards the memory of the namespace, and removes them if no memory is left.
-    fn reserve_memory(&mut self);
-
-    /// Returns the state of the spec and the status.
-    fn content(&self) -> &Content;
-
-    /// Returns why the status can't be parsed, or `None` if it is valid or missing.
-    fn status_error(&self) -> Option<String>;
-}
-
 /// Returns a function that counts the content of a watched object towards the memory of its namespace, before `store` caches it.
-pub(crate) fn reserve_memory<K: CachedObject>(store: &Store<K>) -> impl FnMut(&mut K) + Send + use<K> {
+pub(crate) fn reserve_memory<K: Watched>(store: &Store<Cached<K>>) -> impl FnMut(&mut Cached<K>) + Send + use<K> {
     let store = store.clone();
     move |object| {
         // A new list contains all objects again. Unchanged ones must not need memory twice.
-        let known = store.get(&ObjectRef::from_obj(object)).filter(|known| !known.content().is_omitted());
+        let known = store.get(&ObjectRef::from_obj(object)).filter(|known| !known.content.is_omitted());
         match known.filter(|known| known.meta().resource_version == object.meta().resource_version) {
             Some(known) => object.clone_from(&known),
             None => object.reserve_memory(),
@@ -80,12 +66,12 @@ pub(crate) fn reserve_memory<K: CachedObject>(store: &Store<K>) -> impl FnMut(&m
 /// # Errors
 ///
 /// Returns an error if the API server does not return the object.
-pub(crate) async fn load<K: CachedObject>(client: &Client, cached: Arc<K>) -> kube::Result<Option<Arc<K>>> {
-    if !cached.content().is_omitted() {
+pub(crate) async fn load<K: Watched>(client: &Client, cached: Arc<Cached<K>>) -> kube::Result<Option<Arc<Cached<K>>>> {
+    if !cached.content.is_omitted() {
         return Ok(Some(cached));
     }
     let ObjectMeta { namespace, name, uid, .. } = cached.meta();
-    let api: Api<K> = Api::namespaced(client.clone(), namespace.as_deref().unwrap_or_default());
+    let api: Api<Cached<K>> = Api::namespaced(client.clone(), namespace.as_deref().unwrap_or_default());
     // Unlike `get`, a list also returns objects that are too large to be parsed. The reconcile reports them.
     let by_name = ListParams::default().fields(&format!("metadata.name={}", name.as_deref().unwrap_or_default()));
     let found = api.list(&by_name).await?.items.into_iter().find(|found| found.meta().uid == *uid);

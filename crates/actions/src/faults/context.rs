@@ -196,8 +196,8 @@ pub struct FaultContext<'a> {
     pub pending_until: Option<Instant>,
     /// Whether a revert may already have patched the target. All attempts of the revert share this value.
     pub has_patched: Arc<AtomicBool>,
-    /// Whether a request of the revert has failed, or a request of the recovery check was slow. The delay then says nothing about the system.
-    pub had_outage: Arc<AtomicBool>,
+    /// Whether a request of the revert has failed. The controller adds the attempt to the outages of the injection.
+    pub has_failed_request: Arc<AtomicBool>,
 }
 
 impl FaultContext<'_> {

@@ -281,7 +281,7 @@ pub(crate) async fn revert_failure(
 
 /// Returns the observation that makes the controller retry a revert after a failed request.
 fn retry_revert(ctx: &FaultContext<'_>, failure: &ApiFailure) -> EntryObservation {
-    ctx.had_outage.fetch_or(failure.class != Class::Conflict, Ordering::Relaxed);
+    ctx.has_failed_request.fetch_or(failure.class != Class::Conflict, Ordering::Relaxed);
     EntryObservation::Retrying { message: failure.message.clone() }
 }
 
@@ -399,7 +399,7 @@ mod tests {
             deadline: None,
             pending_until: None,
             has_patched: Arc::default(),
-            had_outage: Arc::default(),
+            has_failed_request: Arc::default(),
         };
         act(&ctx).await
     }

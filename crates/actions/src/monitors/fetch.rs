@@ -132,10 +132,11 @@ impl Fetcher {
         let MonitorCluster { name: cluster_name, connection: cluster } = self.cluster.borrow_and_update().clone();
         let Some(mut cluster) = cluster? else { return Ok(None) };
         // A watch keeps the last known objects during an outage. Other clusters have a health check.
-        let interrupted_at = if cluster.is_remote { clock::resumed_at() } else { cluster.pods.interrupted_at() };
+        let resumed_at = clock::pauses().ended_at();
+        let interrupted_at = if cluster.is_remote { resumed_at } else { cluster.pods.interrupted_at() };
         self.retry_at = interrupted_at.map(|at| at + CATCH_UP_TIME).filter(|at| clock::now() < *at);
         if self.retry_at.is_some() {
-            let cause = if interrupted_at == clock::resumed_at() { "was paused" } else { "can't use its API server" };
+            let cause = if interrupted_at == resumed_at { "was paused" } else { "can't use its API server" };
             return Err(format!("the operator {cause}"));
         }
         if !self.listing.as_ref().is_some_and(|listing| listing.belongs_to(&cluster.watches)) {

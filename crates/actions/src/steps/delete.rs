@@ -101,10 +101,8 @@ impl StepKind for DeleteStep {
             Err(ApiFailure { ambiguous: true, message, .. }) => {
                 drop(object);
                 let mut resumed = self.resume(ctx).await;
-                match &mut resumed.observation {
-                    StepObservation::Absent => resumed.observation = StepObservation::RequestFailed { message },
-                    StepObservation::Finished(result) => result.had_outage = true,
-                    _ => {}
+                if resumed.observation == StepObservation::Absent {
+                    resumed.observation = StepObservation::RequestFailed { message };
                 }
                 resumed
             }

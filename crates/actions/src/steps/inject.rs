@@ -78,7 +78,7 @@ fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
     if expects_effect {
         result.outputs.insert(InjectStep::HAD_EFFECT.into(), OutputValue::Bool(status.effect_observed_at.is_some()));
     }
-    (result.running_at, result.had_outage) = (status.injected_at, status.had_outage);
+    result.running_at = status.injected_at;
     result.skipped = status.injected_at.is_none().then(|| Box::new((status.reason, status.message)));
     StepObservation::Finished(result)
 }

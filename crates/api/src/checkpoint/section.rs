@@ -279,7 +279,7 @@ pub struct PhaseStatus {
     /// Whether the phase must stop, but first searches for the results of its steps after a restart. No faults start during that time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub must_stop: bool,
-    /// Whether the operator was down or could not reach its API server during the phase.
+    /// Whether outages cover more than a tenth of the phase, so that its duration is unknown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub had_outage: bool,
     /// State of each step, in the order of the spec.

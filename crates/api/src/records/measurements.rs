@@ -6,6 +6,7 @@ use super::{CycleRecord, LoadRecord, PhaseRecord, StepRecord};
 use crate::{
     checkpoint::{Outcome, OutputValue},
     names::reason,
+    outages,
     spec::{load::MAX_LOADS, step::InjectStep},
     text::cut,
 };
@@ -97,7 +98,8 @@ impl Measurements {
 
     fn add_duration(&mut self, metric: String, seconds: Option<f64>, phases: &[PhaseRecord]) {
         let Some(seconds) = seconds.filter(|_| phases.iter().all(|phase| !phase.was_suspended)) else { return };
-        if phases.iter().any(|phase| phase.had_outage) {
+        let unknown = phases.iter().filter(|phase| phase.had_outage).map(|phase| phase.seconds.unwrap_or(seconds));
+        if unknown.reduce(|sum, part| sum + part).is_some_and(|unknown| outages::hides(unknown, seconds)) {
             self.entry(metric).upper_bounds.push(seconds);
         } else {
             self.entry(metric).values.push((seconds, 1));

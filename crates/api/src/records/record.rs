@@ -241,7 +241,7 @@ pub struct PhaseRecord {
     /// Whether a suspension of the run delayed the phase. Reports and checks then ignore the durations of the phase and of its cycle.
     #[serde(default, skip_serializing_if = "crate::spec::step::is_false")]
     pub was_suspended: bool,
-    /// Whether the operator was down or could not reach its API server during the phase. Statistics then ignore its duration.
+    /// Whether outages of the operator or of a cluster cover more than a tenth of the phase. Statistics then ignore its duration.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub had_outage: bool,
     /// Outcome of the phase.

@@ -339,7 +339,7 @@ pub struct FailureInjectionStatus {
     /// Time between the start of the fault and the recovery, such as `3.2s`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub time_to_recover: String,
-    /// Whether downtime or failed requests of the operator may have delayed the injection.
+    /// Whether downtime or failed requests of the operator make the time to recover unknown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub had_outage: bool,
     /// Machine-readable reason why the fault was reverted before the end of its duration, such as `Aborted`.

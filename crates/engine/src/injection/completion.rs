@@ -2,11 +2,12 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{InjectionMachine, ObjectEventType, REVERT_FAILURE_TIME, is_immediate};
-use crate::{set_condition, time::outages::RECONNECT_TIME};
+use super::{InjectionMachine, ObjectEventType, REVERT_FAILURE_TIME};
+use crate::{set_condition, time::outages};
 use soak_api::{
     ConditionStatus, FailureInjectionStatus,
     names::{condition_type, event, reason},
+    outages::Period,
     status::{
         condition,
         injection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
@@ -18,11 +19,8 @@ use soak_plan::protocol::{
     observations::CATCH_UP_TIME,
 };
 
-/// Maximum interruption of the checks with which the time to recover still counts as measured.
+/// Time within which the operator usually notices a change of a fault or of the health of the system.
 pub(super) const MAX_CHECK_GAP: TimeDelta = TimeDelta::seconds(5);
-
-/// Maximum time by which failed requests can delay the confirmation of a fault without making its start time unknown.
-const MAX_CONFIRMATION_DELAY: TimeDelta = TimeDelta::seconds(1);
 
 /// Time after the deadline within which the operator reverts a fault, unless its requests fail (L2).
 const MAX_REVERT_DELAY: TimeDelta = TimeDelta::seconds(10);
@@ -187,6 +185,9 @@ impl InjectionMachine<'_> {
         let Some(timeout) = timeout else { return self.finish_reverted(None) };
         let ended_at = if self.has_waited_for_effect() { self.status.injected_at } else { self.status.reverted_at };
         let deadline = ended_at.unwrap_or(self.now) + timeout.as_chrono();
+        if let RecoveryState::Healthy { at, unhealthy_at } = self.observations.recovery {
+            self.judge_outages(&(unhealthy_at.max(self.status.reverted_at).unwrap_or(at)..at));
+        }
         let detail = match &self.observations.recovery {
             RecoveryState::Healthy { at, unhealthy_at } if unhealthy_at.is_none_or(|at| at < deadline) => {
                 return self.finish_reverted(Some(*at));
@@ -204,7 +205,7 @@ impl InjectionMachine<'_> {
             RecoveryState::Unknown => String::new(),
         };
         // The system may have recovered while the operator could not check it.
-        let latest = self.observations.interrupted_at.map_or(deadline, |at| deadline.max(at + CATCH_UP_TIME));
+        let latest = self.observations.interrupted_at().map_or(deadline, |at| deadline.max(at + CATCH_UP_TIME));
         // After a late effect, the checks need a few seconds to confirm that the system stays healthy.
         let checks_started_at = self.status.reverted_at.filter(|_| self.has_waited_for_effect());
         let latest = checks_started_at.map_or(latest, |at| latest.max(at + MAX_CHECK_GAP));
@@ -268,52 +269,33 @@ impl InjectionMachine<'_> {
     pub(super) fn describe_unknown_recovery_time(&self) -> String {
         let cause = match &self.observations.overlapping_injection {
             Some(other) => format!("{other} affected the same target"),
-            None if self.has_missed_recovery() || self.status.had_outage => {
-                "the operator was down or its requests failed".into()
-            }
-            None if self.late_reverts().any(|revert| matches!(revert, RevertAction::Restore { .. })) => {
-                "the operator could not restore the object in time".into()
-            }
+            None if self.status.had_outage => "the operator was down or its requests failed".into(),
+            None if self.has_restored_late() => "the operator could not restore the object in time".into(),
             None if self.has_recovered_before_effect() => {
                 "the system was already healthy when the effect appeared".into()
             }
             None if self.has_noticed_lost_target_late() => "the operator noticed the end of the fault too late".into(),
-            None if self.may_have_waited_for_reconnect() => {
-                "an outage of the API server may have delayed the controllers".into()
-            }
             None => return String::new(),
         };
         format!("; the time to recover is unknown, because {cause}")
     }
 
-    /// Records whether downtime or failed requests have delayed the fault or its revert. The observations contain only the latest
-    /// interruption, so the next interruption would otherwise hide the delay.
-    pub(super) fn record_outage(&mut self) {
-        // Other reverts can be slow even if no request fails, because they wait for deletions.
-        self.status.had_outage |=
-            self.has_missed_start_or_end() || self.may_have_lost_response() || self.late_reverts().any(is_immediate);
+    /// Records whether outages make the time to recover unknown. They count in the periods in which the operator had to act: while it injected
+    /// the fault, while it reverted the fault, and since it last saw the system unhealthy.
+    pub(super) fn judge_outages(&mut self, period: &Period) {
+        let (observations, status) = (self.observations, &mut self.status);
+        let log = observations.outages.clone().and(&observations.failed_requests);
+        // The time to recover lasts at least until the deadline.
+        let end = status.deadline.map_or(period.end, |deadline| deadline.max(period.end));
+        let duration = end - status.journaled_at.unwrap_or(period.start);
+        status.had_outage |= outages::hides(log, observations.since, period, duration);
     }
 
-    /// Returns whether a failed request may have injected the fault before a later request confirmed the fault.
-    fn may_have_lost_response(&self) -> bool {
-        let Some((start, end)) = self.status.journaled_at.zip(self.status.injected_at) else { return false };
-        let Some(failed_at) = self.observations.interrupted_at.filter(|at| (start..=end).contains(at)) else {
-            return false;
-        };
-        let is_uncertain = |entry: &JournalEntry| match &entry.revert {
-            // A helper reports its start time.
-            RevertAction::Helper(_) => false,
-            // Other faults can start long after their request, for example at the end of a grace period.
-            revert => is_immediate(revert) || end <= failed_at + MAX_CHECK_GAP,
-        };
-        start + MAX_CONFIRMATION_DELAY < end && self.status.journal.iter().any(is_uncertain)
-    }
-
-    fn late_reverts(&self) -> impl Iterator<Item = &RevertAction> {
-        let is_late = |entry: &&JournalEntry| {
-            self.status.deadline.is_some_and(|deadline| entry.reverted_at > Some(deadline + MAX_REVERT_DELAY))
-        };
-        self.status.journal.iter().filter(is_late).map(|entry| &entry.revert)
+    /// Returns whether a finalizer or a slow controller has delayed the restore of a deleted object.
+    fn has_restored_late(&self) -> bool {
+        let latest = self.status.deadline.map(|deadline| deadline + MAX_REVERT_DELAY);
+        let is_late = |entry: &JournalEntry| latest.is_some() && entry.reverted_at > latest;
+        self.status.journal.iter().any(|entry| matches!(entry.revert, RevertAction::Restore { .. }) && is_late(entry))
     }
 
     /// Returns whether the system had already recovered when the operator learned that a helper had lost its target.
@@ -332,42 +314,8 @@ impl InjectionMachine<'_> {
             && matches!(self.observations.recovery, RecoveryState::Healthy { unhealthy_at: None, .. })
     }
 
-    /// Returns whether an interruption of the operator has delayed the confirmation of the fault or its revert.
-    fn has_missed_start_or_end(&self) -> bool {
-        let (status, Some(interrupted_at)) = (&self.status, self.observations.interrupted_at) else { return false };
-        let periods = [status.journaled_at.zip(status.injected_at), status.deadline.zip(status.reverted_at)];
-        let is_delayed = |(due, done): (DateTime<Utc>, DateTime<Utc>)| {
-            // If status writes fail, the interruption lasts until a write stores `done`, so it can end shortly after `done`.
-            due + MAX_CHECK_GAP < interrupted_at.min(done) && interrupted_at <= done + MAX_CHECK_GAP
-        };
-        // If the target disappeared during the interruption, the time at which the fault ended is unknown.
-        let has_lost_target = status.journal.iter().any(|entry| entry.state != EntryState::Reverted)
-            && status.revert_started_at.is_some_and(|at| at <= interrupted_at + MAX_CHECK_GAP);
-        let until_loss = status.injected_at.zip(status.reverted_at).filter(|_| has_lost_target);
-        periods.into_iter().chain([until_loss]).flatten().any(is_delayed)
-    }
-
-    /// Returns whether the recovery was slow and started during or soon after an outage of the operator's API server.
-    fn may_have_waited_for_reconnect(&self) -> bool {
-        let end = if let RecoveryState::Healthy { at, .. } = self.observations.recovery { at } else { self.now };
-        let times = self.status.reverted_at.zip(self.observations.reconnected_at);
-        times.is_some_and(|(start, reconnected_at)| {
-            start < reconnected_at + RECONNECT_TIME && start + MAX_CHECK_GAP < end
-        })
-    }
-
-    /// Returns whether the system has recovered while the operator could not check it.
-    fn has_missed_recovery(&self) -> bool {
-        let RecoveryState::Healthy { at, unhealthy_at } = self.observations.recovery else { return false };
-        let checked_at = unhealthy_at.max(self.status.reverted_at);
-        self.observations.interrupted_at > checked_at && checked_at.is_some_and(|checked| at - checked > MAX_CHECK_GAP)
-    }
-
     /// Sets the final phase of the injection.
     pub(super) fn finish(&mut self, phase: InjectionPhase, reason: &str, message: &str) {
-        let created_at = self.created_at();
-        self.status.had_outage |=
-            created_at.is_some_and(|at| self.observations.interrupted_at > Some(at + MAX_CHECK_GAP));
         self.status.phase = phase;
         self.set_message(reason, message);
         if phase == InjectionPhase::Failed && self.status.failure_message.is_empty() {

@@ -110,7 +110,6 @@ impl InjectionMachine<'_> {
                 InjectionPhase::Recovering => self.advance_recovering(),
                 InjectionPhase::Recovered | InjectionPhase::Failed | InjectionPhase::Skipped => {}
             }
-            self.record_outage();
             if self.status.phase == before {
                 break;
             }
@@ -242,7 +241,7 @@ impl InjectionMachine<'_> {
         let owner = self.injection.metadata.owner_references.iter().flatten().next();
         let Some(run) = owner.filter(|_| self.observations.step != Some(StepState::Active)) else { return false };
         // After a restart or an outage, the operator may not have read the run yet.
-        if self.observations.interrupted_at.is_none_or(|at| at + CATCH_UP_TIME <= self.now) {
+        if self.observations.interrupted_at().is_none_or(|at| at + CATCH_UP_TIME <= self.now) {
             let message = format!(
                 "Run {} has no active step for this injection; to inject the fault without the run, remove metadata.ownerReferences",
                 run.name
@@ -280,7 +279,7 @@ impl InjectionMachine<'_> {
 
     /// Returns whether a fault that was due at `due_at` should have become active by the time `at`. Downtime of the operator doesn't count.
     fn is_overdue(&self, due_at: Option<DateTime<Utc>>, at: DateTime<Utc>) -> bool {
-        due_at.max(self.observations.resumed_at).is_some_and(|since| since + USUAL_INJECT_TIME <= at)
+        due_at.max(self.observations.resumed_at()).is_some_and(|since| since + USUAL_INJECT_TIME <= at)
     }
 
     /// Fails an aborted injection if its fault was overdue and the revert shows that the fault never became active.
@@ -401,6 +400,7 @@ impl InjectionMachine<'_> {
         if let Ok(plan) = self.plan {
             self.status.deadline = Some(injected + plan.duration.as_chrono());
         }
+        self.judge_outages(&(self.status.journaled_at.unwrap_or(injected)..injected));
         self.status.phase = InjectionPhase::Injected;
         let message = format!("Injected {} into {}", self.status.fault, self.status.target_summary);
         self.emit_event(ObjectEventType::Normal, event::INJECTED, message);
@@ -526,7 +526,7 @@ impl InjectionMachine<'_> {
 
     /// Returns whether the operator was down, or could not watch its cluster, after the deadline.
     fn was_interrupted_after_deadline(&self) -> bool {
-        self.observations.interrupted_at > self.status.deadline
+        self.observations.interrupted_at() > self.status.deadline
     }
 
     /// Returns whether a fault that still exists may have had its effect while the operator was down. The revert then waits for one more
@@ -634,7 +634,10 @@ impl InjectionMachine<'_> {
         let affected = self.status.journal.iter().filter_map(|entry| entry.injected_at).max();
         self.status.injected_at = self.status.injected_at.or(affected);
         self.report_missed_fault();
-        self.record_outage();
+        // If a target has disappeared or was changed, the fault can have ended at any time.
+        let is_intact = self.status.journal.iter().all(|entry| entry.state == EntryState::Reverted);
+        let due_at = if is_intact { self.status.deadline } else { self.status.injected_at };
+        self.judge_outages(&(due_at.unwrap_or(now).min(now)..now));
         self.report_revert();
         // If the check after an interruption got no response, the revert that follows it shows whether the fault had ended.
         if self.observations.has_checked_fault

@@ -190,7 +190,7 @@ fn measure_downtime(
         for monitor in monitors {
             let cluster = resolve_cluster(monitor, roles).and_then(|name| context.observations.clusters.get(&name));
             let outage_at =
-                cluster.and_then(|it| it.outage.as_ref()).filter(|it| start < it.end).map_or(start, |it| it.start);
+                cluster.and_then(|it| it.outages.latest()).filter(|it| start < it.end).map_or(start, |it| it.start);
             let failed_at = failing_since(alerts, &monitor.name).map_or(outage_at, |at| at.min(outage_at));
             add_failed_time(alerts, &monitor.name, failed_at..start);
             // A failure of the monitor during the downtime must not count a second time.
@@ -213,11 +213,11 @@ fn update_alerts(
     if let Some((since, cause)) = &observation.error {
         // A monitor fails only after the operator has noticed that its cluster hangs.
         let cluster = resolve_cluster(monitor, roles).and_then(|name| context.observations.unreachable_cluster(&name));
-        let outage_at = cluster.and_then(|cluster| cluster.outage.as_ref()).map_or(*since, |outage| outage.start);
+        let outage_at = cluster.and_then(|cluster| cluster.outages.latest()).map_or(*since, |outage| outage.start);
         let since = outage_at.trunc_subsecs(3).clamp(*since - clusters::MAX_DETECTION_TIME, *since);
         // The monitor needs time to recover from an outage of the operator's API server.
         let since =
-            context.observations.interrupted_at.map_or(since, |at| since.max(at.min(context.now).trunc_subsecs(3)));
+            context.observations.outages.ended_at().map_or(since, |at| since.max(at.min(context.now).trunc_subsecs(3)));
         active.push((
             monitor_failed,
             String::new(),
@@ -266,7 +266,7 @@ fn update_alerts(
         }
     }
     // A monitor doesn't fail during a short outage of its cluster, but it can miss changes.
-    let outage = context.observations.clusters.get(&cluster).and_then(|cluster| cluster.outage.clone());
+    let outage = context.observations.clusters.get(&cluster).and_then(|cluster| cluster.outages.latest().cloned());
     if let Some(outage) = outage.filter(|_| observation.error.is_none()) {
         add_failed_time(alerts, &monitor.name, outage);
     }
@@ -327,7 +327,7 @@ fn take_missed_conditions<'a>(
     if due_times.any(|at| clusters::may_be_behind(cluster, at, context)) {
         return Vec::new();
     }
-    let outage = context.observations.clusters.get(cluster).and_then(|cluster| cluster.outage.as_ref());
+    let outage = context.observations.clusters.get(cluster).and_then(|cluster| cluster.outages.latest());
     let alerted_until = monitor_status(alerts, &monitor.name).alerted_until.replace(latest);
     let is_missed = |(rule, (subject, condition)): &(&usize, &(String, ActiveCondition))| {
         let has_fired = |alert: &Alert| {
@@ -679,17 +679,6 @@ pub(super) fn find_failure<'a>(
     })
 }
 
-/// Returns whether a condition reads a monitor that has its objects, but failed to evaluate an expression.
-/// The system under test may not have set a field yet.
-pub(super) fn waits_for_system<'a>(
-    section: &SectionContext<'_>,
-    conditions: &(impl Iterator<Item = &'a Condition> + Clone),
-    context: &Context<'_>,
-) -> bool {
-    let monitors = section.monitors.iter().filter(|it| is_watched_for(it, conditions));
-    monitors.filter_map(|it| context.observations.monitors.get(&it.name)).any(MonitorObservation::has_expression_error)
-}
-
 fn is_watched_for<'a>(monitor: &MonitorPlan, conditions: &(impl Iterator<Item = &'a Condition> + Clone)) -> bool {
     monitor.is_watching() && conditions.clone().any(|condition| monitor.is_read_by(condition))
 }
@@ -702,7 +691,7 @@ fn awaits_any<'a>(
     context: &mut Context<'_>,
 ) -> bool {
     // Evaluations fail until the watches have caught up after an outage.
-    let due_at = context.observations.interrupted_at.map_or(since, |at| since.max(at + CATCH_UP_TIME));
+    let due_at = context.observations.outages.ended_at().map_or(since, |at| since.max(at + CATCH_UP_TIME));
     let mut is_missing = false;
     for monitor in monitors {
         let is_outdated = context.outdated_until().is_some_and(|until| !context.has_reached(until));
@@ -725,7 +714,7 @@ fn may_be_behind(
         return true;
     }
     let cluster = context.observations.clusters.get(&name);
-    let caught_up_at = cluster.and_then(|it| Some(it.outage.as_ref()?.end + CATCH_UP_TIME));
+    let caught_up_at = cluster.and_then(|it| Some(it.outages.latest()?.end + CATCH_UP_TIME));
     let times = [cluster.and_then(|it| it.checked_at), caught_up_at].into_iter().flatten();
     request_evaluation(&monitor.name, times.filter(|time| *time <= context.now).fold(at, Ord::max), context)
 }

@@ -38,7 +38,7 @@ pub(crate) fn may_be_behind(name: &str, at: DateTime<Utc>, context: &mut Context
         context.request(Effect::CheckCluster(name.to_owned()));
         return true;
     }
-    let outage = cluster.outage.as_ref().filter(|outage| outage.start <= at);
+    let outage = cluster.outages.latest().filter(|outage| outage.start <= at);
     outage.is_some_and(|outage| !context.has_reached((outage.end + CATCH_UP_TIME).min(at + MAX_DETECTION_TIME)))
 }
 

@@ -8,7 +8,7 @@ use super::{
     clusters, objects,
     step::{self, StepInput},
 };
-use crate::{Context, monitor, time::outages, verdict::faults};
+use crate::{Context, monitor, time::delays, verdict::faults};
 use soak_api::{
     checkpoint::{Failure, Outcome, PhaseStatus, StepState, StepStatus, TrackedObject},
     names::reason,
@@ -167,8 +167,6 @@ pub(crate) fn advance(
             let conditions = if starts { count_conditions(step_plan, status, context.now) } else { 0 };
             let due_at = status.due_at.take().unwrap_or(context.now);
             if conditions > 0 && monitor::delays_conditions(section, &step_plan.conditions(), due_at, context) {
-                let waits_for_system = monitor::waits_for_system(section, &step_plan.conditions(), context);
-                phase.had_outage |= outages::is_evaluation_late(due_at, waits_for_system, context);
                 status.due_at = Some(due_at);
                 continue;
             }
@@ -211,10 +209,6 @@ fn stop_background_steps(
 ) {
     if is_searching_steps(plan, phase, &section.key, context) || awaits_observation(plan, phase, &section.key, context)
     {
-        let finished_at = phase.steps.iter().filter_map(|step| step.finished_at).max();
-        // If all watches are current, the operator only confirms that an object was deleted.
-        let are_watches_current = phase.steps.iter().all(|it| it.cluster.is_none() && !step::is_outdated(it, context));
-        phase.had_outage |= finished_at.is_some_and(|at| outages::is_evaluation_late(at, are_watches_current, context));
         return;
     }
     for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps) {
@@ -239,8 +233,6 @@ fn is_phase_wanted(
     let has_started = phase.steps.iter().any(|step| step.state != StepState::Waiting || step.attempt > 0);
     let Some(when) = plan.when.as_ref().filter(|_| !has_started && !section.suspended) else { return true };
     if monitor::delays_conditions(section, &std::iter::once(when), phase.started_at, context) {
-        let waits_for_system = monitor::waits_for_system(section, &std::iter::once(when), context);
-        phase.had_outage |= outages::is_evaluation_late(phase.started_at, waits_for_system, context);
         return false;
     }
     let result = match monitor::find_failure(section, &std::iter::once(when), context) {
@@ -433,7 +425,7 @@ pub(crate) fn may_have_finished(
     section: &StepKey,
     context: &mut Context<'_>,
 ) -> bool {
-    if outages::delays_timeout(phase, deadline, context)
+    if delays::delays_timeout(phase, deadline, context)
         || phase.steps.iter().any(|step| step.state.is_live() && step::delays_timeout(step, deadline, context))
     {
         return true;
@@ -537,7 +529,7 @@ fn find_blocker(phase: &PhaseStatus, context: &Context<'_>) -> Option<Blocker> {
 /// Returns a blocker if a step has just finished, and an outage of its cluster may have delayed its result.
 fn find_late_result(step: &StepStatus, context: &Context<'_>) -> Option<Blocker> {
     let name = step.cluster.as_deref()?;
-    let outage = context.observations.clusters.get(name)?.outage.as_ref()?;
+    let outage = context.observations.clusters.get(name)?.outages.latest()?;
     // The timeout of a cycle is checked before the status has the result.
     let mut observations = context.observations.steps.iter().filter(|(key, _)| key.step == step.name);
     let is_late =

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     Context, backoff, loads, monitor, run,
-    time::outages,
+    time::{delays, outages},
     verdict::{faults, totals},
 };
 use soak_api::{
@@ -109,7 +109,8 @@ fn advance_phases(
         step: String::new(),
         attempt: 0,
     };
-    outages::record(plans, section, &key, status.suspended_at.is_some(), context);
+    outages::judge_phase(plans, section, status, context);
+    delays::extend_deadlines(plans, section, &key, status.suspended_at.is_some(), context);
     let cause = stop_reason(plan, section, &key, status, context);
     let Some(phase_plan) = current_phase(plans, section) else {
         // The spec was changed, and no longer has the phase, so the result of its steps is unknown.
@@ -162,14 +163,10 @@ fn advance_phases(
         && section.failure.is_none()
         && monitor::awaits_evaluation(plan, &status.roles, finished_at, context)
     {
-        current.had_outage |= outages::is_evaluation_late(finished_at, false, context);
         return;
     }
     // The tracked objects of a phase are deleted even if the phase has failed, unless they stay for inspection.
     if !objects::delete_tracked(&[DeleteAfter::Phase], status, context) {
-        let mut deleting = status.tracked_objects.iter().filter(|object| object.deletion_requested_at.is_some());
-        current.had_outage |=
-            deleting.any(|object| context.observations.unreachable_cluster(&object.cluster).is_some());
         return;
     }
     if outcome == Outcome::Succeeded {

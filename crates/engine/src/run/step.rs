@@ -588,18 +588,8 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
 
 /// Ends an attempt with its observed result.
 fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResult, context: &mut Context<'_>) {
-    let StepResult {
-        failure,
-        outputs,
-        exit_code,
-        running_at,
-        finished_at,
-        pod,
-        node,
-        failed_pods,
-        skipped: _,
-        had_outage: _,
-    } = result;
+    let StepResult { failure, outputs, exit_code, running_at, finished_at, pod, node, failed_pods, skipped: _ } =
+        result;
     step.failed_pods = failed_pods;
     for failure in step.failed_pods.iter_mut().flat_map(|pods| &mut pods.failures) {
         failure.message = text::cut(&failure.message, text::MESSAGE);

@@ -476,7 +476,9 @@ fn timeout_on_cluster_that_hangs_is_not_blamed_on_system() {
 fn timeout_waits_for_watches_after_outage() {
     let mut world = overdue_wait("5s", "1m");
     let (checked_at, outage) = (Some(world.now), Some(world.now - TimeDelta::seconds(6)..world.now));
-    world.clusters.insert("far".into(), ClusterObservation { checked_at, outage, ..reachable() });
+    world
+        .clusters
+        .insert("far".into(), ClusterObservation { checked_at, outages: outage.into_iter().collect(), ..reachable() });
     assert_eq!(world.advance_seconds(9).cycles.failed, 0);
     assert_eq!(world.advance_seconds(1).cycles.failed, 1);
 }
@@ -503,7 +505,10 @@ fn background_step_is_not_stopped_until_its_cluster_returns() {
         world.clusters.insert("far".into(), unreachable());
         world.advance_seconds(60);
         if returns {
-            world.clusters.insert("far".into(), ClusterObservation { outage: Some(cut_at..world.now), ..reachable() });
+            world.clusters.insert(
+                "far".into(),
+                ClusterObservation { outages: [cut_at..world.now].into_iter().collect(), ..reachable() },
+            );
             world.outdated_steps.push(load.clone());
             world.advance_seconds(60);
             assert_eq!(world.step("load").state, StepState::Active, "the watch can still have the old object");
@@ -550,7 +555,9 @@ fn outage_that_delays_result_is_cause_of_timeout() {
         }
         let (step, outage) = (world.live_step(), Some(world.now..world.now + TimeDelta::seconds(5)));
         world.step_observations.insert(step.clone(), StepObservation::Running { since: None, message: String::new() });
-        world.clusters.insert("far".into(), ClusterObservation { outage, ..reachable() });
+        world
+            .clusters
+            .insert("far".into(), ClusterObservation { outages: outage.into_iter().collect(), ..reachable() });
         world.settle();
         world.outdated_steps.push(step.clone());
         world.advance_seconds(40);
@@ -633,25 +640,13 @@ fn short_hang_of_cluster_counts_as_outage_of_waiting_phase() {
     world.step_observations.insert(step, StepObservation::Running { since: None, message: String::new() });
     world.advance_seconds(12);
     for (end, expected) in [(started_at, false), (world.now, true)] {
-        world.clusters.insert("far".into(), ClusterObservation { outage: Some(started_at..end), ..reachable() });
+        world.clusters.insert(
+            "far".into(),
+            ClusterObservation { outages: [started_at..end].into_iter().collect(), ..reachable() },
+        );
         world.settle();
         assert_eq!(world.status().current_section.unwrap().phases[0].had_outage, expected);
     }
-}
-
-#[test]
-fn failing_watch_of_running_step_counts_as_outage() {
-    let wait = json!({"objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}, "successCondition": "true"});
-    let mut world = World::new(json!({"phases": [{"name": "work", "steps": [{"name": "ready", "wait": wait}]}]}));
-    while world.status().current_section.is_none() {
-        world.reconcile_until_crash(1);
-    }
-    let step = world.live_step();
-    world.step_observations.insert(step.clone(), StepObservation::Running { since: None, message: String::new() });
-    world.settle();
-    world.outdated_steps.push(step);
-    world.advance_seconds(6);
-    assert!(world.status().current_section.unwrap().phases[0].had_outage);
 }
 
 /// Returns a run that has recorded the first attempt of a step on another cluster.
@@ -723,7 +718,9 @@ fn short_wait_for_cluster_is_outage() {
         "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
         "phases": [{"name": "work", "steps": [sleep("before"), patch("s", "far"), sleep("after")]}],
     }));
-    for (cluster, seconds) in [(reachable(), 5), (unreachable(), 7), (reachable(), 1)] {
+    let outages = [world.now + TimeDelta::seconds(5)..world.now + TimeDelta::seconds(12)].into_iter().collect();
+    for (cluster, seconds) in [(reachable(), 5), (unreachable(), 7), (ClusterObservation { outages, ..reachable() }, 1)]
+    {
         world.clusters.insert("far".into(), cluster);
         world.advance_seconds(seconds);
     }

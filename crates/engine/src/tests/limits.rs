@@ -279,15 +279,3 @@ fn object_that_step_has_deleted_does_not_count() {
         assert!(world.deleted_objects.contains(&"v1 ConfigMap ns/kept".to_owned()));
     }
 }
-
-#[test]
-fn slow_step_counts_as_outage_after_reconnect_but_not_after_operator_pause() {
-    for was_server_down in [true, false] {
-        let mut world = World::new(spec_with_pod("slow", json!({}))).behavior("slow", &[Behavior::Runs]);
-        world.interrupted_at = Some(world.now - TimeDelta::seconds(20));
-        world.reconnected_at = world.interrupted_at.filter(|_| was_server_down);
-        world.advance_seconds(1);
-        let section = world.advance_seconds(10).current_section.unwrap();
-        assert_eq!(section.phases[0].had_outage, was_server_down);
-    }
-}

@@ -716,24 +716,6 @@ fn job_that_exceeded_its_timeout_during_downtime_fails() {
 }
 
 #[test]
-fn failed_requests_make_duration_of_phase_unknown() {
-    let finished = |had_outage| StepObservation::Finished(StepResult { had_outage, ..StepResult::succeeded() });
-    for (observation, expected) in [
-        (StepObservation::Absent, true),
-        (StepObservation::ResultUnknown, true),
-        (finished(true), true),
-        (finished(false), false),
-    ] {
-        let mut world = World::new(spec_with_steps(json!([{"name": "fault", "inject": {"template": {}}}])));
-        while world.status().current_section.is_none() {
-            world.reconcile_until_crash(1);
-        }
-        world.step_observations.insert(world.live_step(), observation);
-        assert_eq!(world.next_decision().status.current_section.unwrap().phases[0].had_outage, expected);
-    }
-}
-
-#[test]
 fn delayed_start_does_not_count_toward_timeouts() {
     let sleep = |duration| json!({"name": "rest", "sleep": {"duration": duration}});
     let late = StepObservation::Finished(StepResult::succeeded());
@@ -755,7 +737,7 @@ fn delayed_start_does_not_count_toward_timeouts() {
                 world.now += TimeDelta::seconds(1);
                 world.run.status = Some(world.next_decision().status);
             }
-            assert!(world.status().current_section.unwrap().phases[0].had_outage);
+            assert!(!world.status().current_section.unwrap().phases[0].had_outage, "a slow answer is no outage");
             world.step_observations.insert(key, result.clone());
             let status = world.run_for(HOUR);
             assert_eq!(status.phase, expected, "{steps}: {}", status.message);

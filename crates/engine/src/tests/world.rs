@@ -18,6 +18,7 @@ use soak_api::{
     checkpoint::{
         Failure, Notification, Outcome, OutputValue, RecordRef, RunPhase, SectionKind, StepState, StepStatus,
     },
+    outages::Outages,
     status::condition,
 };
 use soak_plan::{
@@ -116,7 +117,7 @@ pub struct World {
     pub blocks_deletions: bool,
     /// End of the last outage of the API server.
     pub interrupted_at: Option<DateTime<Utc>>,
-    pub reconnected_at: Option<DateTime<Utc>>,
+    pub outages: Outages,
     pub deleted: bool,
     /// Notifications that the receiver has accepted.
     pub notifications: Vec<Notification>,
@@ -177,7 +178,7 @@ impl World {
             outdated_steps: Vec::new(),
             blocks_deletions: false,
             interrupted_at: None,
-            reconnected_at: None,
+            outages: Outages::new(),
             deleted: false,
             notifications: Vec::new(),
             receiver_available: true,
@@ -287,9 +288,8 @@ impl World {
         Observations {
             since: self.restarted_at,
             outdated_steps: self.outdated_steps.clone(),
-            interrupted_at: self.interrupted_at,
-            reconnected_at: self.reconnected_at,
-            request_failed_at: None,
+            outages: self.outages.clone().and(&self.interrupted_at.map(|at| at..at).into_iter().collect()),
+            failed_requests: Outages::new(),
             spec_changed: self.started_with().is_some(),
             steps,
             uploads: UploadObservation {

@@ -1,6 +1,7 @@
-//! Corrections of measured time: outages, and clocks that were wrong.
+//! Corrections of measured time: outages, delayed starts, and clocks that were wrong.
 //!
-//! This folder may use no state machine.
+//! This folder reads the state of a run, and changes only its times and their flags.
 
 pub(crate) mod clock_skew;
+pub(crate) mod delays;
 pub(crate) mod outages;

@@ -23,6 +23,8 @@ pub struct Series {
     pub values: Vec<f64>,
     /// All values with their counts, in ascending order. A histogram has many values in each cycle.
     pub distribution: Vec<(f64, u32)>,
+    /// Cycles in which the duration is unknown, each with the longest that it can have been.
+    pub unknown: Vec<(u32, f64)>,
 }
 
 impl Series {
@@ -100,12 +102,15 @@ pub fn series(cycles: &[CycleRecord]) -> Vec<Series> {
     for cycle in cycles {
         let hours = (cycle.started_at - cycles[0].started_at).as_seconds_f64() / 3_600.0;
         for measurement in cycle.measurements() {
-            let Some(mean) = measurement.mean().filter(|mean| mean.is_finite()) else { continue };
-            if all.len() < MAX_SERIES && !indexes.contains_key(&measurement.metric) {
+            let mean = measurement.mean().filter(|mean| mean.is_finite());
+            let has_data = mean.is_some() || !measurement.upper_bounds.is_empty();
+            if has_data && all.len() < MAX_SERIES && !indexes.contains_key(&measurement.metric) {
                 indexes.insert(measurement.metric.clone(), all.len());
                 all.push(Series { name: measurement.metric.clone(), ..Series::default() });
             }
             let Some(series) = indexes.get(&measurement.metric).map(|index| &mut all[*index]) else { continue };
+            series.unknown.extend(measurement.upper_bounds.iter().map(|bound| (cycle.cycle, *bound)));
+            let Some(mean) = mean else { continue };
             series.cycles.push(cycle.cycle);
             series.hours.push(hours);
             series.values.push(mean);
@@ -115,6 +120,7 @@ pub fn series(cycles: &[CycleRecord]) -> Vec<Series> {
             }
         }
     }
+    all.retain(|series| !series.values.is_empty());
     all.iter_mut().for_each(Series::compact);
     all.sort_by_key(|series| (series.name != "cycle", !series.is_own_duration()));
     all

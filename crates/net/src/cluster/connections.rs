@@ -5,7 +5,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
-    ops::Range,
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
 };
 
@@ -19,7 +18,7 @@ use super::{
     remote,
 };
 use crate::request::Networks;
-use soak_api::checkpoint::is_same_cluster;
+use soak_api::{checkpoint::is_same_cluster, outages::Outages};
 use soak_limits::fair::{self, NAMESPACE};
 
 /// Reference to a kubeconfig.
@@ -46,8 +45,8 @@ pub struct ConnectionHealth {
     pub latency_milliseconds: Option<i64>,
     /// Time at which the latest check of the API server gave this result.
     pub checked_at: Option<DateTime<Utc>>,
-    /// Latest period in which the API server may not have responded.
-    pub outage: Option<Range<DateTime<Utc>>>,
+    /// Periods in which the API server didn't answer.
+    pub outages: Outages,
 }
 
 /// State that the task of a connection shares with the runs.

@@ -2,7 +2,7 @@
 
 use std::{
     sync::{Mutex, PoisonError},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use http::StatusCode;
@@ -14,6 +14,8 @@ use super::{
     remote::CHECK_TIMEOUT,
     watch_loop::MAX_BACKOFF,
 };
+use soak_api::outages::{Outages, Period};
+use soak_limits::clock;
 
 /// Pause between the requests that show whether the API server hangs.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
@@ -22,39 +24,43 @@ pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Message with which the API server rejects writes while etcd is full.
 const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
 
-static FULL_AT: Mutex<Option<Instant>> = Mutex::new(None);
+static FULL_ETCD: Mutex<Outages> = Mutex::new(Outages::new());
 
-/// Checks the API server forever. `on_interruption` gets the time until which watches can be outdated.
-pub(super) async fn run(client: &Client, on_version: impl Fn(String), on_interruption: impl Fn(Instant)) {
+/// Checks the API server forever. `on_failure` gets the period of each failed check, until the watches can be current again.
+pub(super) async fn run(client: &Client, on_version: impl Fn(String), on_failure: impl Fn(Period)) {
     // A hanging request of one loop must not delay the other loop.
-    tokio::join!(poll_version(client, on_version, &on_interruption), poll_etcd(client, &on_interruption));
+    tokio::join!(poll_version(client, on_version, &on_failure), poll_etcd(client, &on_failure));
 }
 
-async fn poll_version(client: &Client, on_version: impl Fn(String), on_interruption: impl Fn(Instant)) {
-    let mut watch_backoff = Duration::ZERO;
+async fn poll_version(client: &Client, on_version: impl Fn(String), on_failure: impl Fn(Period)) {
+    let (mut watch_backoff, mut was_unreachable) = (Duration::ZERO, false);
     loop {
         sleep(HEARTBEAT_INTERVAL).await;
+        let sent_at = clock::now();
         let response = timeout(RESPONSE_TIMEOUT, client.apiserver_version()).await;
         // A watch that is denied pauses for about as long as the denial has lasted.
         let is_denied = matches!(&response, Ok(Err(kube::Error::Api(status))) if [401, 403].contains(&status.code));
         watch_backoff = if is_denied { MAX_BACKOFF.min(watch_backoff + HEARTBEAT_INTERVAL) } else { Duration::ZERO };
-        if is_denied || response.is_err() {
-            on_interruption(Instant::now() + watch_backoff);
+        // A single broken connection says nothing about the server.
+        let is_unreachable = matches!(&response, Ok(Err(kube::Error::Service(_) | kube::Error::HyperError(_))));
+        if is_denied || response.is_err() || is_unreachable && was_unreachable {
+            on_failure(sent_at..clock::now() + watch_backoff);
         }
+        was_unreachable = is_unreachable;
         if let Ok(Ok(version)) = response {
             on_version(version.git_version);
         }
     }
 }
 
-async fn poll_etcd(client: &Client, on_interruption: impl Fn(Instant)) {
+async fn poll_etcd(client: &Client, on_failure: impl Fn(Period)) {
     let mut ready_at = tokio::time::Instant::now();
     loop {
         sleep(HEARTBEAT_INTERVAL).await;
         if check_etcd(client).await.is_ok() {
             ready_at = tokio::time::Instant::now();
         } else if ready_at.elapsed() > RESPONSE_TIMEOUT {
-            on_interruption(Instant::now());
+            on_failure(clock::now() - RESPONSE_TIMEOUT..clock::now());
         }
     }
 }
@@ -73,16 +79,16 @@ pub(super) async fn check_etcd(client: &Client) -> Result<(), ApiFailure> {
     Err(ApiFailure::definite(Class::Transient, message))
 }
 
-/// Updates [`etcd_full_at`] with a response of the operator's API server. Only writes reveal a full etcd, so [`check_etcd`] can't detect it.
+/// Updates [`full_etcd`] with a response of the operator's API server. Only writes reveal a full etcd, so [`check_etcd`] can't detect it.
 pub(super) fn inspect_response(code: StatusCode, body: &[u8]) {
     if is_full(code, body) {
-        *FULL_AT.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        FULL_ETCD.lock().unwrap_or_else(PoisonError::into_inner).add_failure(clock::now()..clock::now());
     }
 }
 
-/// Returns the latest time at which a write failed because the etcd of the operator's cluster was full.
-pub(super) fn etcd_full_at() -> Option<Instant> {
-    *FULL_AT.lock().unwrap_or_else(PoisonError::into_inner)
+/// Returns the periods in which writes failed because the etcd of the operator's cluster was full.
+pub(super) fn full_etcd() -> Outages {
+    FULL_ETCD.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
 fn is_full(code: StatusCode, body: &[u8]) -> bool {

@@ -18,7 +18,7 @@ use super::{
     stalls::detect_stalls,
     watch_loop::{WatchSelector, watch_objects},
 };
-use soak_api::names::label;
+use soak_api::{names::label, outages::Outages};
 use soak_limits::{
     clock,
     fair::{self, NAMESPACE},
@@ -60,8 +60,8 @@ struct PodIndex {
     next_expiry: Option<Instant>,
     /// Whether the API server is unreachable. A task waits until it is ready again.
     is_unreachable: bool,
-    /// End of the last interruption of watches.
-    interrupted_at: Option<Instant>,
+    /// Outages of the API server.
+    outages: Outages,
     /// Number of times that the API server was ready again after an outage.
     recoveries: tokio::sync::watch::Sender<u64>,
 }
@@ -137,26 +137,25 @@ impl PodCache {
 
     /// Returns the end of the last interruption of watches, which can be in the future. During an outage, the time advances every few seconds.
     pub fn interrupted_at(&self) -> Option<DateTime<Utc>> {
-        self.reconnected_at().max(clock::resumed_at())
+        self.outages().ended_at()
     }
 
-    /// Returns the end of the last outage of the API server. Pauses of the operator don't count, because they don't affect other clients.
-    pub fn reconnected_at(&self) -> Option<DateTime<Utc>> {
-        let to_date = |at: Instant| clock::now() - at.elapsed() + at.saturating_duration_since(Instant::now());
-        let index = lock(&self.index);
-        let full_at = heartbeat::etcd_full_at().filter(|_| index.remote_namespace.is_none());
-        index.interrupted_at.max(full_at).map(to_date)
+    /// Returns the periods in which the API server didn't answer or the operator was paused.
+    pub fn outages(&self) -> Outages {
+        let mut index = lock(&self.index);
+        index.outages.remove_future(clock::now());
+        let mut outages = clock::pauses().and(&index.outages);
+        if index.remote_namespace.is_none() {
+            outages = outages.and(&heartbeat::full_etcd());
+        }
+        outages
     }
 
     /// Records interruptions while the API server hangs, denies all requests or can't reach etcd. Never returns.
     /// `on_version` gets the version of the server after each check.
     pub async fn detect_interruptions(self, on_version: impl Fn(String)) {
         let client = self.watch.api.clone().into_client();
-        let on_interruption = |until| {
-            let mut index = lock(&self.index);
-            index.interrupted_at = index.interrupted_at.max(Some(until));
-        };
-        heartbeat::run(&client, on_version, on_interruption).await;
+        heartbeat::run(&client, on_version, |check| lock(&self.index).outages.add_failure(check)).await;
     }
 
     /// Returns a counter that changes each time the API server is ready again after an outage.
@@ -181,14 +180,15 @@ async fn watch(api: Api<WatchedPod>, wake: Wake, on_failure: OnWatchFailure, ind
     let streamed = lock(&index).remote_namespace.is_none();
     let selection = WatchSelector { labels: Some(label::RUN_UID.into()), streamed, ..WatchSelector::default() };
     let client = api.clone().into_client();
-    let (watch_client, detect) = detect_stalls(client.clone(), |_| lock(&index).interrupted_at = Some(Instant::now()));
+    let (watch_client, detect) =
+        detect_stalls(client.clone(), |_| lock(&index).outages.add_slow_answer(clock::now()..clock::now()));
     let api = match api.namespace() {
         Some(namespace) => Api::namespaced(watch_client, namespace),
         None => Api::all(watch_client),
     };
     let watch = watch_objects(api, selection, |event| {
         if event.as_ref().is_err_and(|failure| failure.class == Class::Transient) {
-            lock(&index).interrupted_at = Some(Instant::now());
+            lock(&index).outages.add_failure(clock::now()..clock::now());
             if !std::mem::replace(&mut lock(&index).is_unreachable, true) {
                 fair::spawn(wait_for_recovery(client.clone(), Arc::downgrade(&index)));
             }

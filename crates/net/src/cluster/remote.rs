@@ -3,7 +3,6 @@
 use std::{
     convert::Infallible,
     fmt::Write,
-    ops::Range,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -30,7 +29,7 @@ use super::{
     watch_loop::{WatchSelector, watch_objects},
 };
 use crate::request::Networks;
-use soak_api::{checkpoint::is_same_cluster, names::reason, text};
+use soak_api::{checkpoint::is_same_cluster, names::reason, outages::Outages, text};
 use soak_limits::{
     LIMITS, clock,
     fair::{self, FairPermit},
@@ -44,8 +43,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum duration of a check.
 pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
-/// Increase in duration over the previous check above which a successful check counts as an outage.
-/// A constant latency is not an outage.
+/// Increase in duration over the previous check above which a check is slow. The watches may then be behind.
 const SLOW_CHECK: Duration = Duration::from_secs(2);
 /// Maximum length of a server's version in bytes.
 const MAX_VERSION: usize = 64;
@@ -126,24 +124,23 @@ struct CheckHistory {
     /// Duration of the previous check, or zero if that check ended an outage or failed.
     latency: Duration,
     checked_at: Option<DateTime<Utc>>,
-    outage: Option<Range<DateTime<Utc>>>,
+    outages: Outages,
 }
 
 impl CheckHistory {
-    /// Adds a check that took `duration`. Returns its result with the time of the check and the latest outage.
+    /// Adds a check that took `duration`. Returns its result with the time of the check and the outages.
     fn record(&mut self, health: ConnectionHealth, duration: Duration, now: DateTime<Utc>) -> ConnectionHealth {
-        let previous = self.checked_at.replace(now);
-        match &mut self.outage {
-            Some(outage) if self.failures > 0 => outage.end = now,
-            // The server can have hung since the previous check.
-            outage if duration > self.latency + SLOW_CHECK => *outage = Some(previous.unwrap_or(now)..now),
-            // Watches report other failures at once.
-            outage if !health.is_reachable => *outage = Some(now..now),
-            _ => {}
+        // The server can have hung since the previous check.
+        let (since, is_slow) = (self.checked_at.replace(now).unwrap_or(now), duration > self.latency + SLOW_CHECK);
+        if self.failures > 0 || !health.is_reachable {
+            // Watches report a failure that is not a hang at once.
+            self.outages.add(if self.failures > 0 || is_slow { since..now } else { now..now });
+        } else if is_slow {
+            self.outages.add_slow_answer(since..now);
         }
         self.latency = if health.is_reachable && self.failures == 0 { duration } else { Duration::ZERO };
         self.failures = if health.is_reachable { 0 } else { self.failures.saturating_add(1) };
-        ConnectionHealth { checked_at: Some(now), outage: self.outage.clone(), ..health }
+        ConnectionHealth { checked_at: Some(now), outages: self.outages.clone(), ..health }
     }
 }
 
@@ -177,7 +174,13 @@ impl ConnectionTask {
                 Ok(connection) => connection,
                 Err(health) => {
                     lock(&self.state).cluster = None;
-                    self.update_health(health);
+                    // Without credentials, a cluster that has answered before no longer does.
+                    let was_checked = history.checked_at.is_some();
+                    self.update_health(if was_checked {
+                        history.record(health, Duration::ZERO, clock::now())
+                    } else {
+                        health
+                    });
                     None
                 }
             };
@@ -190,7 +193,7 @@ impl ConnectionTask {
                 };
                 let health = history.record(health, began.elapsed(), clock::now());
                 let is_reachable = health.is_reachable;
-                let has_returned = is_reachable && health.outage.as_ref().map(|it| it.end) == health.checked_at;
+                let has_returned = is_reachable && health.outages.ended_at() == health.checked_at;
                 if let Some(cluster) = lock(&self.state).cluster.as_ref().filter(|_| has_returned && is_published) {
                     cluster.watches.restart();
                 }
@@ -198,7 +201,7 @@ impl ConnectionTask {
                     self.update_health(health);
                 } else {
                     // A step can finish before the next check, and its record must show the outage.
-                    lock(&self.state).health.outage = health.outage;
+                    lock(&self.state).health.outages = health.outages;
                 }
                 if is_reachable && std::mem::take(&mut is_requested) {
                     self.wake_runs();
@@ -237,11 +240,11 @@ impl ConnectionTask {
         health
     }
 
-    /// Reports an outage as soon as a check is slow. When the server responds again, a step can finish before the check does.
+    /// Reports a slow check before it ends. When the server responds again, a step can finish before the check does.
     async fn report_hang(&self, history: &CheckHistory) -> Infallible {
         tokio::time::sleep(history.latency + SLOW_CHECK).await;
         if let Some(checked_at) = history.checked_at.filter(|_| history.failures == 0) {
-            lock(&self.state).health.outage = Some(checked_at..clock::now());
+            lock(&self.state).health.outages.add_slow_answer(checked_at..clock::now());
         }
         std::future::pending().await
     }
@@ -450,7 +453,7 @@ mod tests {
         ] {
             let health = ConnectionHealth { is_reachable, ..ConnectionHealth::default() };
             let health = history.record(health, Duration::from_secs(duration), at(now));
-            assert_eq!(health.outage, expected.map(|(start, end)| at(start)..at(end)), "{now}");
+            assert_eq!(health.outages.latest().cloned(), expected.map(|(start, end)| at(start)..at(end)), "{now}");
         }
     }
 
@@ -498,12 +501,13 @@ mod tests {
     }
 
     #[test]
-    fn constant_latency_is_not_outage() {
+    fn slow_checks_are_no_outage() {
         let (mut history, at) = (CheckHistory::default(), |seconds| DateTime::from_timestamp(seconds, 0).unwrap());
         let health = ConnectionHealth { is_reachable: true, ..ConnectionHealth::default() };
         for (now, seconds) in [(0, 0), (14, 4), (28, 4)] {
             history.record(health.clone(), Duration::from_secs(seconds), at(now));
         }
-        assert_eq!(history.outage, Some(at(0)..at(14)));
+        assert_eq!(history.outages.latest(), Some(&(at(0)..at(14))));
+        assert!(history.outages.within(&(at(0)..at(28))).is_zero());
     }
 }

@@ -326,11 +326,6 @@ impl MonitorObservation {
         self.failed_conditions.as_ref().is_some_and(|failed| !failed.contains(&(rule, subject.to_owned())))
     }
 
-    /// Returns whether the last evaluation has read its data, but an expression has failed.
-    pub const fn has_expression_error(&self) -> bool {
-        self.error.is_some() && self.failed_conditions.is_some()
-    }
-
     /// Sets or removes the error. Returns whether the monitor has started or stopped to fail.
     fn set_error(&mut self, now: DateTime<Utc>, message: Option<&str>) -> bool {
         let before = self.error.take();

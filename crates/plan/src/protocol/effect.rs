@@ -6,14 +6,14 @@ use super::observations::StepKey;
 use soak_api::checkpoint::{Notification, PendingRecord, TrackedObject};
 
 /// Type of a Kubernetes event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ObjectEventType {
     Normal,
     Warning,
 }
 
 /// Kubernetes event for the reconciled object.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ObjectEvent {
     pub type_: ObjectEventType,
     pub reason: String,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 
 use crate::{ObjectEvent, protocol::observations::MAX_OBSERVED_MESSAGE};
-use soak_api::{FailureInjection, checkpoint::StepState, status::injection::JournalEntry, text};
+use soak_api::{FailureInjection, checkpoint::StepState, outages::Outages, status::injection::JournalEntry, text};
 
 /// Result of [`InjectionEffect::FindTargets`].
 #[derive(Clone, Debug, PartialEq)]
@@ -180,12 +180,12 @@ pub struct InjectionObservations {
     /// Time at which the condition in `spec.effect` was true.
     pub effect_observed_at: Option<DateTime<Utc>>,
     pub recovery: RecoveryState,
-    /// Latest time at which the operator was not running or could not watch its cluster.
-    pub resumed_at: Option<DateTime<Utc>>,
-    /// End of the latest outage of the operator's API server.
-    pub reconnected_at: Option<DateTime<Utc>>,
-    /// Time of the latest failure of a required request, or `resumed_at` if that is later.
-    pub interrupted_at: Option<DateTime<Utc>>,
+    /// Start of this process. All time before it counts as an outage.
+    pub since: Option<DateTime<Utc>>,
+    /// Periods in which the operator was paused, or its API server didn't answer.
+    pub outages: Outages,
+    /// Periods in which requests for the injection failed.
+    pub failed_requests: Outages,
     /// Description of another injection whose fault affected a target during the recovery, see [`find_overlap`](crate::injection::find_overlap).
     pub overlapping_injection: Option<String>,
     /// Reason why this injection must wait for another one, although its journal is stored. Both claim the same field, and the other one
@@ -200,6 +200,16 @@ pub struct InjectionObservations {
 }
 
 impl InjectionObservations {
+    /// Returns the latest time at which the operator was not running or could not watch its cluster.
+    pub fn resumed_at(&self) -> Option<DateTime<Utc>> {
+        self.since.max(self.outages.ended_at())
+    }
+
+    /// Returns the time of the latest failed request, or [`resumed_at`](Self::resumed_at) if that is later.
+    pub fn interrupted_at(&self) -> Option<DateTime<Utc>> {
+        self.resumed_at().max(self.failed_requests.ended_at())
+    }
+
     /// Returns whether an injection is aborted. A stopping step also counts, because it may no longer have permission to set `spec.abort`.
     pub fn is_aborted(&self, injection: &FailureInjection) -> bool {
         injection.spec.abort || self.step == Some(StepState::Stopping)
@@ -209,7 +219,7 @@ impl InjectionObservations {
 /// Operation that the controller performs after it has stored the status.
 ///
 /// The engine requests each effect with every decision until the observations show that it is done.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum InjectionEffect {
     AddFinalizer,
     RemoveFinalizer,

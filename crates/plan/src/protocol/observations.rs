@@ -1,12 +1,15 @@
 //! Observations: cluster state that the controller passes to the engine.
 
-use std::{collections::BTreeMap, ops::Range, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::monitor::MonitorObservation;
 use soak_analysis::load::Tick;
-use soak_api::checkpoint::{BaselineData, FailedPods, Failure, OutputValue, RecordRef, SectionKind, is_same_cluster};
+use soak_api::{
+    checkpoint::{BaselineData, FailedPods, Failure, OutputValue, RecordRef, SectionKind, is_same_cluster},
+    outages::Outages,
+};
 
 pub use soak_api::checkpoint::StepKey;
 
@@ -32,8 +35,6 @@ pub struct StepResult {
     pub failed_pods: Option<Box<FailedPods>>,
     /// Reason and message if the step had nothing to do. It counts as skipped unless it failed.
     pub skipped: Option<Box<(String, String)>>,
-    /// Whether downtime or failed requests of the operator may have delayed the step.
-    pub had_outage: bool,
 }
 
 impl StepResult {
@@ -208,8 +209,8 @@ pub struct ClusterObservation {
     pub latency_milliseconds: Option<i64>,
     /// Time at which the latest check gave this result. Unset for the operator's cluster.
     pub checked_at: Option<DateTime<Utc>>,
-    /// Latest period in which the API server may not have responded. Unset for the operator's cluster.
-    pub outage: Option<Range<DateTime<Utc>>>,
+    /// Periods in which the API server didn't answer. Empty for the operator's cluster.
+    pub outages: Outages,
     /// ID of the cluster. Empty if it is unknown.
     pub cluster_id: String,
     /// Secret and key of the kubeconfig, such as `hub-a/kubeconfig`. Empty for the operator's cluster.
@@ -231,14 +232,12 @@ pub enum MutexObservation {
 /// Cluster state that the controller passes to the engine for a decision.
 #[derive(Clone, Debug, Default)]
 pub struct Observations {
-    /// Time at which this process began to observe the run.
+    /// Time at which this process began to observe the run. All time before it counts as an outage.
     pub since: Option<DateTime<Utc>>,
-    /// Latest time at which the operator could not watch its cluster.
-    pub interrupted_at: Option<DateTime<Utc>>,
-    /// End of the latest outage of the operator's API server.
-    pub reconnected_at: Option<DateTime<Utc>>,
-    /// Time of the latest failed or slow request to stop a step or to delete a tracked object.
-    pub request_failed_at: Option<DateTime<Utc>>,
+    /// Periods in which the operator was paused, or its API server didn't answer.
+    pub outages: Outages,
+    /// Periods in which requests for the steps and objects of the run failed.
+    pub failed_requests: Outages,
     /// Whether the spec was changed since the run attempt started. The plan is still that of the attempt, unless it is lost.
     pub spec_changed: bool,
     /// Steps that are running. A missing step counts as [`StepObservation::Unknown`].

@@ -26,9 +26,9 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 use super::uploads::{self, UploadContext, UploadHandle, Uploadable, Uploads};
-use crate::controller::{
-    ControllerContext,
-    run::{perform::TaskContext, results::redaction::Redactor},
+use crate::controller::run::{
+    context::{RunContext, TaskContext},
+    results::redaction::Redactor,
 };
 use helper::{HELPER_TIMEOUT, HelperState, POD_DELETED, helper_state, helper_timeout};
 use soak_actions::steps;
@@ -80,7 +80,7 @@ pub type Artifacts = Uploads<ArtifactsRecord>;
 /// includes all other pods of the current section whose container has started. Returns whether the namespace had memory for all readers.
 pub fn start_readers(
     artifacts: &Artifacts,
-    ctx: &Arc<ControllerContext>,
+    ctx: &Arc<RunContext>,
     run: &SoakRun,
     clusters: &RunClusters,
     all: bool,
@@ -129,7 +129,7 @@ pub async fn collect(
         return Ok(BTreeMap::new());
     }
     let cache = ctx.caches.get(run.metadata.uid.as_deref().unwrap_or_default());
-    let clusters = cache.connections.clusters(&ctx.clusters);
+    let clusters = cache.connections.clusters(&ctx.controller.clusters);
     let since = Instant::now();
     while !clusters.all().all(|(_, cluster)| cluster.pods.is_synced()) && since.elapsed() < SYNC_TIMEOUT {
         sleep(POLL_INTERVAL).await;
@@ -420,8 +420,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::controller::run::{
-        files::streams,
+    use crate::controller::{
+        run::files::streams,
         test_operator::{self, watch},
     };
     use soak_api::RunState;
@@ -447,7 +447,7 @@ mod tests {
     }
 
     /// Starts an operator that has pods of run `n/r`. Their steps have finished, but their helpers never do.
-    async fn start_with_pods(count: u32, cycle_of: fn(u32) -> u32) -> Arc<ControllerContext> {
+    async fn start_with_pods(count: u32, cycle_of: fn(u32) -> u32) -> Arc<RunContext> {
         let pod = move |number: u32| {
             let container = json!({"name": "main", "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": {"terminated": {"exitCode": 0}}});
             json!({
@@ -467,7 +467,7 @@ mod tests {
             std::future::ready(watch(pods, stream::empty()))
         });
         let ctx = operator.await.ctx;
-        while !ctx.clusters.operator_cluster().pods.is_synced() {
+        while !ctx.controller.clusters.operator_cluster().pods.is_synced() {
             sleep(Duration::from_millis(1)).await;
         }
         ctx
@@ -495,7 +495,7 @@ mod tests {
             let share = u32::try_from(*soak_limits::memory::BUDGET / 4 / WAITING_BYTES).unwrap();
             let ctx = start_with_pods(share + 1, |_| 1).await;
             let (artifacts, run) = (Artifacts::default(), run(1, 0));
-            let clusters = ctx.caches.get("u").connections.clusters(&ctx.clusters);
+            let clusters = ctx.caches.get("u").connections.clusters(&ctx.controller.clusters);
             let kept =
                 allocation_counter::measure(|| assert!(!start_readers(&artifacts, &ctx, &run, &clusters, false)));
             let readers = (1..=share + 1).filter(|number| artifacts.contains(&format!("p{number}"))).count();
@@ -514,7 +514,7 @@ mod tests {
         const CYCLES: u32 = 5;
         let ctx = start_with_pods(CYCLES, |number| number).await;
         let cache = ctx.caches.get("u");
-        let clusters = cache.connections.clusters(&ctx.clusters);
+        let clusters = cache.connections.clusters(&ctx.controller.clusters);
         let kept = allocation_counter::measure(|| {
             for run in (1..=CYCLES).map(|cycle| run(cycle, 5_000)) {
                 start_readers(&cache.artifacts, &ctx, &run, &clusters, false);

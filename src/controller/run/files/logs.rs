@@ -9,8 +9,7 @@ use tracing::warn;
 use super::streams::{LOG_BYTES, LOG_END_TIMEOUT};
 use crate::controller::run::{
     cache::RunCache,
-    observe::run_identity,
-    perform::TaskContext,
+    context::{TaskContext, run_identity},
     results::redaction::{self, Redactor},
 };
 use soak_actions::steps::{self, ContainerLog, RunIdentity};
@@ -59,7 +58,7 @@ pub async fn collect(
 ) -> Result<BTreeMap<String, LogRecord>, StoreError> {
     let identity = run_identity(&task_ctx.run);
     let cache = task_ctx.ctx.caches.get(&identity.uid);
-    let clusters = cache.connections.clusters(&task_ctx.ctx.clusters);
+    let clusters = cache.connections.clusters(&task_ctx.ctx.controller.clusters);
     let part = RecordPart::from((section.section, section.cycle));
     let steps = section.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase.name.as_str(), step)));
     let sources = |(phase, step): (&str, &StepStatus)| {
@@ -85,7 +84,7 @@ pub async fn collect(
 pub async fn containers(task_ctx: &TaskContext, section: &SectionStatus) -> BTreeMap<String, ContainerRecord> {
     let identity = run_identity(&task_ctx.run);
     let redactor = redaction::load(&task_ctx.ctx, &task_ctx.run).await;
-    let clusters = task_ctx.ctx.caches.get(&identity.uid).connections.clusters(&task_ctx.ctx.clusters);
+    let clusters = task_ctx.ctx.caches.get(&identity.uid).connections.clusters(&task_ctx.ctx.controller.clusters);
     let describe = |step: &StepStatus| {
         let pod = step.pod.clone()?;
         let cluster = clusters.get_by_identity(step.cluster.as_deref().unwrap_or_default(), &step.cluster_id).ok()?;

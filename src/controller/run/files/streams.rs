@@ -14,7 +14,7 @@ use super::{
     logs,
     uploads::{self, UploadContext, UploadHandle, Uploadable, Uploads},
 };
-use crate::controller::ControllerContext;
+use crate::controller::run::context::RunContext;
 use soak_actions::steps::{self, ContainerLog};
 use soak_api::{SoakRun, records::LogRecord};
 use soak_net::cluster::{Cluster, connections::RunClusters, error::ApiFailure};
@@ -38,7 +38,7 @@ const MAX_ATTEMPTS: u32 = 5;
 pub type LogStreams = Uploads<LogRecord>;
 
 /// Starts to follow the logs of new containers, and removes finished uploads of earlier sections.
-pub fn follow_logs(streams: &LogStreams, ctx: &Arc<ControllerContext>, run: &SoakRun, clusters: &RunClusters) {
+pub fn follow_logs(streams: &LogStreams, ctx: &Arc<RunContext>, run: &SoakRun, clusters: &RunClusters) {
     if run.spec.results.object_store.is_none() {
         return;
     }

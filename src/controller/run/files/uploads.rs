@@ -11,13 +11,9 @@ use tokio::{
     time::{Instant, timeout, timeout_at},
 };
 
-use crate::controller::{
-    ControllerContext,
-    run::{
-        observe::run_identity,
-        prepare::template,
-        results::redaction::{self, Redactor},
-    },
+use crate::controller::run::{
+    context::{self, RunContext, run_identity},
+    results::redaction::{self, Redactor},
 };
 use soak_actions::steps::RunIdentity;
 use soak_api::{
@@ -254,14 +250,14 @@ pub fn section_pods<'a>(
 /// Data of a run that its uploads need. An upload can take an hour, and the whole run several megabytes.
 pub struct UploadContext {
     pub identity: RunIdentity,
-    ctx: Arc<ControllerContext>,
+    ctx: Arc<RunContext>,
     /// Run without the fields that don't affect its object store.
     run: SoakRun,
     secret_names: Vec<String>,
 }
 
 impl UploadContext {
-    pub fn new(ctx: &Arc<ControllerContext>, run: &SoakRun) -> Self {
+    pub fn new(ctx: &Arc<RunContext>, run: &SoakRun) -> Self {
         let SoakRunSpec { service_account_name, results, .. } = &run.spec;
         let (service_account_name, results) = (service_account_name.clone(), results.clone());
         let status = RunState { attempt: current_section(run).0, ..RunState::default() };
@@ -290,8 +286,8 @@ impl UploadContext {
     /// Returns an error if the object store is unavailable or its Secret can't be read.
     pub async fn destination(&self) -> Result<Option<(Arc<ObjectStoreClient>, RunRef)>, StoreError> {
         let Self { ctx, run, .. } = self;
-        let objects = ctx.stores.object_store(ctx.clusters.operator_cluster(), run).await?;
-        Ok(objects.map(|objects| (objects, template::run_ref(run, current_section(run).0))))
+        let objects = ctx.stores.object_store(ctx.controller.clusters.operator_cluster(), run).await?;
+        Ok(objects.map(|objects| (objects, context::run_ref(run, current_section(run).0))))
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::{
 };
 
 use super::*;
-use crate::controller::{Operator, run::test_operator};
+use crate::controller::{Operator, test_operator};
 use soak_api::names::label;
 use soak_net::request::Networks;
 use soak_store::RECORD_KEY;

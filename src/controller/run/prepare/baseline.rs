@@ -2,8 +2,10 @@
 
 use kube::{Api, Client, ResourceExt, api::ListParams};
 
-use super::template;
-use crate::controller::run::{observe::run_identity, perform::TaskContext, results::records};
+use crate::controller::run::{
+    context::{self, TaskContext, run_identity},
+    results::records,
+};
 use soak_api::{
     SoakRun,
     checkpoint::BaselineData,
@@ -58,7 +60,7 @@ pub async fn load(task_ctx: &TaskContext, spec: &Baseline) -> Validation {
 
 async fn try_load(task_ctx: &TaskContext, spec: &Baseline) -> Result<BaselineData, Problem> {
     let identity = run_identity(&task_ctx.run);
-    let client = task_ctx.ctx.clusters.operator_cluster().clients.client(&identity.account());
+    let client = task_ctx.ctx.controller.clusters.operator_cluster().clients.client(&identity.account());
     let client = client.map_err(|error| Problem::Unusable(error.to_string()))?;
     let mut loader = Loader {
         task_ctx,
@@ -148,7 +150,7 @@ impl Loader<'_> {
     async fn add_run(&mut self, run: SoakRun) -> Result<(), Problem> {
         let finished = run.status.as_ref().filter(|status| status.phase.is_final());
         let status = finished.ok_or_else(|| Problem::Temporary(format!("run {} has not finished", run.name_any())))?;
-        let (reference, digest) = (template::run_ref(&run, status.attempt), status.records.summary.clone());
+        let (reference, digest) = (context::run_ref(&run, status.attempt), status.records.summary.clone());
         drop(run);
         self.add_summary(&reference, Some(&digest.unwrap_or_default())).await
     }

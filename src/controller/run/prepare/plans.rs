@@ -83,7 +83,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::controller::run::test_operator::MEMORY;
+    use crate::controller::test_operator::MEMORY;
     use soak_api::{RunState, SoakRunSpec, checkpoint::RunPhase};
     use soak_limits::memory::BUDGET;
 

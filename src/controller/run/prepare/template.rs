@@ -12,14 +12,14 @@ use kube::{
 use serde_json::json;
 use tracing::warn;
 
-use crate::controller::{
-    ControllerContext,
-    run::{cache::RunCache, results::provenance},
+use crate::controller::run::{
+    cache::RunCache,
+    context::{RunContext, run_ref},
+    results::provenance,
 };
 use soak_api::{
     RunState, SoakRun, SoakRunSpec, SoakTemplate, limits,
     names::{FINALIZER, event},
-    records::RunRef,
 };
 use soak_limits::memory::CacheMemory;
 use soak_net::cluster::error::{Class, classify};
@@ -46,7 +46,7 @@ pub enum ResolveError {
 ///
 /// `specified_fields` returns the names of the fields that the run sets, see [`template::specified_fields`].
 pub async fn resolve(
-    ctx: &ControllerContext,
+    ctx: &RunContext,
     run: Arc<SoakRun>,
     cache: &RunCache,
     specified_fields: impl FnOnce() -> BTreeSet<String>,
@@ -86,7 +86,7 @@ fn with_spec(run: &SoakRun, spec: SoakRunSpec) -> Arc<SoakRun> {
 /// Returns the run with the spec with which its active attempt has started, if the spec was changed since then. The attempt must end with its
 /// own `finally` phases and its own cleanup. Returns `None` if the spec is unchanged, or if the earlier spec is not stored.
 pub async fn restore_spec(
-    ctx: &ControllerContext,
+    ctx: &RunContext,
     run: &SoakRun,
     cache: &RunCache,
 ) -> Result<Option<Arc<SoakRun>>, ResolveError> {
@@ -125,8 +125,8 @@ fn cache_spec(cache: &RunCache, attempt: u32, spec: &Arc<SoakRunSpec>) {
 
 /// Validates a resolved spec with the rules of the CRD in a server-side dry run. When the run was created, the API
 /// server checked only its reference to the template, and not the fields from the template or the ConfigMap.
-async fn validate(ctx: &ControllerContext, run: &SoakRun, spec: &SoakRunSpec) -> Result<(), ResolveError> {
-    let runs: Api<SoakRun> = Api::namespaced(ctx.client.clone(), &run.namespace().unwrap_or_default());
+async fn validate(ctx: &RunContext, run: &SoakRun, spec: &SoakRunSpec) -> Result<(), ResolveError> {
+    let runs: Api<SoakRun> = Api::namespaced(ctx.controller.client.clone(), &run.namespace().unwrap_or_default());
     let mut spec = json!(spec);
     // The admission policy accepts a changed spec only if `rerunToken` changes as well.
     if let Some(fields) = spec.as_object_mut() {
@@ -148,7 +148,7 @@ async fn validate(ctx: &ControllerContext, run: &SoakRun, spec: &SoakRunSpec) ->
 }
 
 async fn resolved_spec(
-    ctx: &ControllerContext,
+    ctx: &RunContext,
     run: &SoakRun,
     attempt: u32,
     template: &str,
@@ -166,13 +166,13 @@ async fn resolved_spec(
         }
         other => ResolveError::Store(other),
     };
-    let found = config_map.get(ctx.client.clone()).await.map_err(to_error)?;
+    let found = config_map.get(ctx.controller.client.clone()).await.map_err(to_error)?;
     let status = run.status.as_ref().filter(|status| status.attempt == attempt && !status.spec_digest.is_empty());
     if let (Some(found), Some(status)) = (&found, status) {
         let spec = parse_spec(&config_map, found)?;
         return if run::digest(&spec) == status.spec_digest { Ok(spec) } else { Err(unexpected_spec(&config_map)) };
     }
-    let templates: Api<SoakTemplate> = Api::namespaced(ctx.client.clone(), &namespace);
+    let templates: Api<SoakTemplate> = Api::namespaced(ctx.controller.client.clone(), &namespace);
     let Some(template) = templates.get_opt(template).await.map_err(|error| rejected(ctx, run, error))? else {
         let message = format!("SoakTemplate {template} does not exist in namespace {namespace}");
         return Err(missing(ctx, run, event::NOT_FOUND, message));
@@ -182,7 +182,7 @@ async fn resolved_spec(
     let created = match found {
         Some(found) => found,
         None => config_map
-            .create(ctx.client.clone(), &spec_config_map(&config_map, &template, &spec))
+            .create(ctx.controller.client.clone(), &spec_config_map(&config_map, &template, &spec))
             .await
             .map_err(to_error)?,
     };
@@ -204,7 +204,7 @@ fn is_new(run: &SoakRun) -> bool {
 }
 
 /// Returns the error for a failed request. A new run shows a missing permission in its status, and waits for it.
-fn rejected(ctx: &ControllerContext, run: &SoakRun, error: kube::Error) -> ResolveError {
+fn rejected(ctx: &RunContext, run: &SoakRun, error: kube::Error) -> ResolveError {
     match classify(&error) {
         failure if failure.class == Class::Forbidden && is_new(run) => {
             missing(ctx, run, event::INFRASTRUCTURE_ERROR, failure.message)
@@ -214,20 +214,10 @@ fn rejected(ctx: &ControllerContext, run: &SoakRun, error: kube::Error) -> Resol
 }
 
 /// Records an event for a missing object or permission.
-fn missing(ctx: &ControllerContext, run: &SoakRun, reason: &str, message: String) -> ResolveError {
+fn missing(ctx: &RunContext, run: &SoakRun, reason: &str, message: String) -> ResolveError {
     let event = ObjectEvent { type_: ObjectEventType::Warning, reason: reason.into(), message };
-    ctx.events.record(run.object_ref(&()), event.clone());
+    ctx.controller.events.record(run.object_ref(&()), event.clone());
     ResolveError::Missing(event)
-}
-
-/// Returns the reference to a run attempt for its records.
-pub fn run_ref(run: &SoakRun, attempt: u32) -> RunRef {
-    RunRef {
-        name: run.name_any(),
-        namespace: run.namespace().unwrap_or_default(),
-        uid: run.uid().unwrap_or_default(),
-        attempt,
-    }
 }
 
 fn spec_config_map(config_map: &ImmutableConfigMap<'_>, template: &SoakTemplate, spec: &SoakRunSpec) -> ConfigMap {

@@ -1,6 +1,9 @@
 //! Provenance of a run, which is stored before the first step, and snapshots of selected objects.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    num::NonZeroUsize,
+};
 
 use chrono::SubsecRound;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -12,14 +15,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::redaction;
-use crate::controller::{
-    ControllerContext,
-    run::{
-        observe::run_identity,
-        perform::TaskContext,
-        prepare::{definitions::Definition, template},
-    },
+use crate::controller::run::{
+    context::{self, RunContext, TaskContext, run_identity},
+    prepare::definitions::Definition,
 };
+use lru::LruCache;
+use parking_lot::Mutex;
 use soak_api::{
     SoakRun, SoakRunSpec, limits,
     names::{GROUP, label},
@@ -76,6 +77,20 @@ pub struct RunStart {
     pub snapshot: Option<Snapshot>,
 }
 
+/// Short texts that [`store_start`] has stored recently. A short run then needs no request to read its provenance.
+pub struct RecentStarts(Mutex<LruCache<(String, u32), String>>);
+
+impl RecentStarts {
+    /// Maximum length of a text, in bytes.
+    const MAX_TEXT: usize = 4_096;
+}
+
+impl Default for RecentStarts {
+    fn default() -> Self {
+        Self(Mutex::new(LruCache::new(NonZeroUsize::new(1_024).expect("not zero"))))
+    }
+}
+
 /// Stores the provenance and the first snapshot. Does nothing if they are already stored.
 ///
 /// # Errors
@@ -89,9 +104,12 @@ pub async fn store_start(task_ctx: &TaskContext) -> Result<(), StoreError> {
     let text = serde_json::to_string(&start).map_err(|error| StoreError::Permanent(error.to_string()))?;
     let run = run_ref(task_ctx);
     let (config_map, digest) = (start_config_map(&run), soak_api::records::digest(&text));
-    let stored = config_map.create(task_ctx.ctx.client.clone(), &config_map.manifest(text, digest)).await?;
+    let stored = config_map.create(task_ctx.ctx.controller.client.clone(), &config_map.manifest(text, digest)).await?;
     let existing: RunStart = limits::parse(&stored.text).unwrap_or_default();
     if existing.manifest.spec_digest == task_ctx.plan.digest {
+        if stored.text.len() <= RecentStarts::MAX_TEXT {
+            task_ctx.ctx.recent_starts.0.lock().put((run.uid.clone(), run.attempt), stored.text);
+        }
         return Ok(());
     }
     Err(StoreError::Permanent(
@@ -102,7 +120,10 @@ pub async fn store_start(task_ctx: &TaskContext) -> Result<(), StoreError> {
 /// Returns the stored data, or `None` if it was deleted or changed.
 pub async fn load_start(task_ctx: &TaskContext) -> Option<RunStart> {
     let run = run_ref(task_ctx);
-    let found = start_config_map(&run).get(task_ctx.ctx.client.clone()).await.ok()??;
+    if let Some(text) = task_ctx.ctx.recent_starts.0.lock().pop(&(run.uid.clone(), run.attempt)) {
+        return limits::parse(&text).ok();
+    }
+    let found = start_config_map(&run).get(task_ctx.ctx.controller.client.clone()).await.ok()??;
     limits::parse(&found.text).ok()
 }
 
@@ -111,8 +132,8 @@ pub async fn load_start(task_ctx: &TaskContext) -> Option<RunStart> {
 /// # Errors
 ///
 /// Returns an error if the spec can't be read.
-pub async fn load_spec(ctx: &ControllerContext, run: &RunRef, digest: &str) -> Result<Option<SoakRunSpec>, StoreError> {
-    let found = match start_config_map(run).get(ctx.client.clone()).await {
+pub async fn load_spec(ctx: &RunContext, run: &RunRef, digest: &str) -> Result<Option<SoakRunSpec>, StoreError> {
+    let found = match start_config_map(run).get(ctx.controller.client.clone()).await {
         // Another client has replaced the ConfigMap.
         Err(StoreError::NameConflict(_)) => None,
         found => found?,
@@ -128,7 +149,7 @@ fn start_config_map(run: &RunRef) -> ImmutableConfigMap<'_> {
 }
 
 fn run_ref(task_ctx: &TaskContext) -> RunRef {
-    template::run_ref(&task_ctx.run, attempt(task_ctx))
+    context::run_ref(&task_ctx.run, attempt(task_ctx))
 }
 
 fn attempt(task_ctx: &TaskContext) -> u32 {
@@ -138,7 +159,7 @@ fn attempt(task_ctx: &TaskContext) -> u32 {
 async fn provenance(task_ctx: &TaskContext) -> Result<Provenance, StoreError> {
     let TaskContext { ctx, plan, run, .. } = task_ctx;
     // The cache contains neither annotations nor managed fields.
-    let runs: Api<SoakRun> = Api::namespaced(ctx.client.clone(), &run.namespace().unwrap_or_default());
+    let runs: Api<SoakRun> = Api::namespaced(ctx.controller.client.clone(), &run.namespace().unwrap_or_default());
     let metadata = runs.get_metadata(&run.name_any()).await;
     let metadata =
         metadata.map_err(|error| StoreError::Transient(format!("failed to read the run: {error}")))?.metadata;
@@ -190,7 +211,7 @@ async fn crd_versions(task_ctx: &TaskContext, spec: &Value) -> Vec<CrdVersion> {
         version.split_once('/').is_some_and(|(group, _)| group.contains('.') && !group.ends_with(".k8s.io"))
     };
     let ctx = &task_ctx.ctx;
-    let own = ctx.clusters.operator_cluster();
+    let own = ctx.controller.clusters.operator_cluster();
     let account = run_identity(&task_ctx.run).account();
     let Ok(client) = own.clients.client(&account) else { return Vec::new() };
     let mut found = Vec::new();
@@ -199,7 +220,8 @@ async fn crd_versions(task_ctx: &TaskContext, spec: &Value) -> Vec<CrdVersion> {
             continue;
         };
         let name = kind.plural_and_group();
-        let Some(Definition { metadata, served }) = ctx.definitions.get(&ctx.client, &account.namespace, &name).await
+        let Some(Definition { metadata, served }) =
+            ctx.definitions.get(&ctx.controller.client, &account.namespace, &name).await
         else {
             continue;
         };
@@ -272,7 +294,7 @@ async fn selected_objects(
     let it: ResourceMonitor = serde_json::from_value(rendered).map_err(|error| error.to_string())?;
     check_names(&it)?;
     let identity = run_identity(run);
-    let own = ctx.clusters.operator_cluster();
+    let own = ctx.controller.clusters.operator_cluster();
     let client = own.clients.client(&identity.account()).map_err(|error| error.to_string())?;
     let kind = own.kinds.get(&client, &group_version_kind(&it.api_version, &it.kind)).await;
     let kind = kind.map_err(|failure| failure.message)?;
@@ -336,10 +358,11 @@ fn object_state(selection: &ResourceMonitor, object: &DynamicObject) -> ObjectSt
 
 #[cfg(test)]
 mod tests {
+    use crate::controller::run::template;
     use futures::{StreamExt, stream};
 
     use super::*;
-    use crate::controller::run::{cache::RunCache, test_operator};
+    use crate::controller::{run::cache::RunCache, test_operator};
     use soak_api::{RunState, checkpoint::RunPhase};
 
     #[test]

@@ -11,11 +11,10 @@ use tracing::{info, warn};
 use super::{provenance, redaction};
 use crate::controller::run::{
     cache::{TaskOutput, TaskResult},
+    context::{self, TaskContext, run_identity},
     files::{artifacts, logs},
     monitors, notifications,
-    observe::run_identity,
-    perform::TaskContext,
-    prepare::{baseline, template},
+    prepare::baseline,
 };
 use soak_actions::steps;
 use soak_analysis::{Sketch, load::Histogram};
@@ -67,7 +66,7 @@ async fn validate_spec(task_ctx: &TaskContext) -> Validation {
     redaction::load(ctx, run).await;
     let status = run.status.clone().unwrap_or_default();
     let scope = soak_plan::scope(plan, run, &status);
-    let clusters = ctx.caches.get(&identity.uid).connections.clusters(&ctx.clusters);
+    let clusters = ctx.caches.get(&identity.uid).connections.clusters(&ctx.controller.clusters);
     let key = (plan.digest.clone(), identity.account());
     // The result of a dry run must reflect the current state of the cluster.
     if !run.spec.dry_run && ctx.accepted_specs.contains(&key) {
@@ -104,7 +103,7 @@ async fn check_object_store(task_ctx: &TaskContext, status: &RunState) -> Result
 }
 
 pub async fn object_store(task_ctx: &TaskContext) -> Result<Option<Arc<ObjectStoreClient>>, StoreError> {
-    task_ctx.ctx.stores.object_store(task_ctx.ctx.clusters.operator_cluster(), &task_ctx.run).await
+    task_ctx.ctx.stores.object_store(task_ctx.ctx.controller.clusters.operator_cluster(), &task_ctx.run).await
 }
 
 /// Stores the record of the finished section, with the last lines of the logs of its pods.
@@ -247,7 +246,7 @@ async fn report_lost_files(
         let message = format!("Files were lost while the object store was unavailable: {}", lost.join(", "));
         let message = text::cut(&message, text::MESSAGE);
         let note = ObjectEvent { type_: ObjectEventType::Warning, reason: event::FILES_LOST.into(), message };
-        task_ctx.ctx.events.record(task_ctx.run.object_ref(&()), note);
+        task_ctx.ctx.controller.events.record(task_ctx.run.object_ref(&()), note);
     }
     Ok(())
 }
@@ -473,7 +472,7 @@ fn latency_summary(requests: &str, latency: &Histogram) -> Option<MetricSummary>
 }
 
 fn run_ref(task_ctx: &TaskContext, status: &RunState) -> RunRef {
-    template::run_ref(&task_ctx.run, status.attempt)
+    context::run_ref(&task_ctx.run, status.attempt)
 }
 
 /// Returns the environment with the data that decides whether two runs can be compared.
@@ -482,14 +481,14 @@ pub async fn comparable_environment(task_ctx: &TaskContext) -> Environment {
     let mut environment = environment(task_ctx, &run.status.clone().unwrap_or_default());
     environment.workload_digest = soak_plan::run::workload_digest(&run.spec);
     // During the validation, the status may not list the clusters yet.
-    let clusters = ctx.caches.get(&run_identity(run).uid).connections.clusters(&ctx.clusters);
+    let clusters = ctx.caches.get(&run_identity(run).uid).connections.clusters(&ctx.controller.clusters);
     for (name, (cluster, health)) in &clusters.remote_clusters {
         environment.clusters.extend(health.version.clone().map(|version| (name.clone(), version)));
         environment.cluster_ids.extend(cluster.as_ref().map(|it| (name.clone(), it.identity.to_string())));
     }
     // Only an object store can have summaries from the operators of other clusters.
     if run.spec.results.object_store.is_some() {
-        let system = Api::<Namespace>::all(ctx.client.clone()).get_metadata("kube-system").await;
+        let system = Api::<Namespace>::all(ctx.controller.client.clone()).get_metadata("kube-system").await;
         let id = system.ok().and_then(|it| it.metadata.uid).map(|uid| soak_api::records::digest(&uid));
         environment.cluster_ids.extend(id.map(|id| (String::new(), id)));
     }

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 use tracing::warn;
 
-use crate::controller::{ControllerContext, run::observe::run_identity};
+use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::steps::RunIdentity;
 use soak_api::{SoakRun, SoakRunSpec, checkpoint::OutputValue, limits, names::reason, records::digest, text};
 use soak_limits::{LIMITS, memory::CacheMemory};
@@ -293,13 +293,13 @@ impl Redactor {
 }
 
 /// Returns the redactor of a run. Reads its Secrets if they were not read recently.
-pub async fn load(ctx: &ControllerContext, run: &SoakRun) -> Redactor {
+pub async fn load(ctx: &RunContext, run: &SoakRun) -> Redactor {
     load_for(ctx, &run_identity(run), || secret_names(&run.spec)).await
 }
 
 /// Returns the redactor of a run, see [`load`]. `secret_names` returns the names of its Secrets.
 pub async fn load_for(
-    ctx: &ControllerContext,
+    ctx: &RunContext,
     identity: &RunIdentity,
     secret_names: impl FnOnce() -> Vec<String> + Send,
 ) -> Redactor {
@@ -316,10 +316,10 @@ pub async fn load_for(
 }
 
 /// Returns the values of Secrets, and whether all Secrets could be read.
-async fn read_values(ctx: &ControllerContext, identity: &RunIdentity, names: &[String]) -> (Vec<ByteString>, bool) {
+async fn read_values(ctx: &RunContext, identity: &RunIdentity, names: &[String]) -> (Vec<ByteString>, bool) {
     let (mut values, mut complete) = (Vec::new(), true);
     if !names.is_empty()
-        && let Ok(client) = ctx.clusters.operator_cluster().clients.client(&identity.account())
+        && let Ok(client) = ctx.controller.clusters.operator_cluster().clients.client(&identity.account())
     {
         let secrets: Api<Secret> = Api::namespaced(client, &identity.namespace);
         let mut bytes = 0;
@@ -383,7 +383,7 @@ mod tests {
     use futures::{StreamExt, future::join_all, stream};
 
     use super::*;
-    use crate::controller::run::test_operator::{self, MEMORY};
+    use crate::controller::test_operator::{self, MEMORY};
     use soak_limits::memory::BUDGET;
 
     #[test]

@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
 use parking_lot::Mutex;
 
-use crate::controller::run::observe::run_identity;
+use crate::controller::run::context::run_identity;
 use soak_actions::steps::RunIdentity;
 use soak_api::SoakRun;
 use soak_limits::fair::{FairPermit, FairSemaphore};
@@ -119,12 +119,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::controller::run::test_operator;
+    use crate::controller::test_operator;
 
     #[tokio::test]
     async fn failing_store_of_one_tenant_does_not_close_connections_of_others() {
         let operator = test_operator::start(|_| async { futures::stream::pending().boxed() }).await;
-        let (stores, cluster) = (&operator.ctx.stores, operator.ctx.clusters.operator_cluster());
+        let (stores, cluster) = (&operator.ctx.stores, operator.ctx.controller.clusters.operator_cluster());
         let run = |namespace: &str, number: usize| -> SoakRun {
             serde_json::from_value(json!({
                 "metadata": {"name": "r", "namespace": namespace, "uid": format!("{namespace}-{number}")},

@@ -3,10 +3,7 @@
 pub(crate) mod probe;
 pub(crate) mod shutdown;
 
-use std::{
-    sync::atomic::Ordering,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use chrono::{DateTime, Utc};
 use kube::api::ListParams;
@@ -37,7 +34,7 @@ use soak_plan::{
 /// Time for which a system must be healthy if it was never unhealthy after the fault. Its controller may not have noticed the fault yet.
 const MIN_HEALTHY_TIME: Duration = Duration::from_secs(3);
 
-/// Duration above which a read of the object counts as an outage.
+/// Duration above which a read of the object counts as hanging.
 const SLOW_READ: Duration = Duration::from_secs(4);
 
 /// Maximum age of a health check. The operator repeats an older check, because a target may have stopped since then.
@@ -174,7 +171,6 @@ pub async fn check_recovery(
         let has_reacted = watch.unhealthy_at.is_some() || ctx.plan.is_some_and(|plan| plan.effect.is_some());
         let requested_at = Instant::now();
         let shutdown = check_shutdowns(ctx, recovery, journal, has_reacted).await;
-        ctx.had_outage.fetch_or(requested_at.elapsed() > SLOW_READ, Ordering::Relaxed);
         if shutdown.is_some() || watch.stopping_at.is_some() || requested_at.elapsed() > MAX_HEALTH_AGE {
             watch.stopping_at = Some(Instant::now());
         }
@@ -213,7 +209,6 @@ async fn refresh_object(
     let result = async { resolve(ctx, resource).await?.refresh().await }.await;
     // A cluster that hangs counts as unreachable, and the fault may have caused the hang.
     let has_hung = ctx.cluster.is_remote && requested_at.elapsed() > SLOW_READ;
-    ctx.had_outage.fetch_or(!ctx.cluster.is_remote && requested_at.elapsed() > SLOW_READ, Ordering::Relaxed);
     if has_hung {
         (watch.healthy_since, watch.unhealthy_at) = (None, Some(clock::now()));
     }

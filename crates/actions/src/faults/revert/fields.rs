@@ -447,7 +447,7 @@ mod tests {
             deadline: None,
             pending_until: None,
             has_patched: Arc::default(),
-            had_outage: Arc::default(),
+            has_failed_request: Arc::default(),
         };
         let [api_version, kind, namespace, name, uid] = ["v1", "ConfigMap", namespace, "x", "u"].map(str::to_owned);
         let target = ObjectRef { api_version, kind, namespace, name, uid };

@@ -167,11 +167,7 @@ impl StepKind for PodStep {
             return StepObservation::Unknown;
         };
         handle.mark_existing();
-        let mut observation = state::evaluate(&pod, &self.accepted_exit_codes, ctx.stop_requested_at.is_some(), now);
-        if let StepObservation::Finished(result) = &mut observation {
-            result.had_outage |= ctx.cluster.pods.interrupted_at() > Some(ctx.started_at);
-        }
-        observation
+        state::evaluate(&pod, &self.accepted_exit_codes, ctx.stop_requested_at.is_some(), now)
     }
 
     async fn confirm_absent(&self, ctx: &StepContext<'_>, handle: Option<&StepHandle>) -> StepObservation {

@@ -399,21 +399,9 @@ fn revert_that_downtime_of_operator_delays_is_not_measured() {
     let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
     world.settle_after(TimeDelta::minutes(10));
     let recovery = soak_plan::protocol::injection::RecoveryState::Healthy { at: world.now, unhealthy_at: None };
-    let observations =
-        InjectionObservations { recovery, interrupted_at: Some(world.now), ..InjectionObservations::default() };
+    let observations = InjectionObservations { recovery, since: Some(world.now), ..InjectionObservations::default() };
     let status = world.decide(&observations).status;
     assert_eq!((status.phase, status.time_to_recover_seconds), (InjectionPhase::Recovered, None));
-}
-
-#[test]
-fn confirmation_delayed_by_failed_status_writes_counts_as_outage() {
-    let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
-    world.injection.status.as_mut().unwrap().journaled_at = Some(world.now - TimeDelta::seconds(14));
-    let interrupted_at = Some(world.now + TimeDelta::milliseconds(5));
-    start_revert(&mut world);
-    let reverted = entry(EntryObservation::Reverted { message: String::new() });
-    let status = world.decide(&InjectionObservations { interrupted_at, ..reverted }).status;
-    assert_eq!((status.had_outage, status.time_to_recover_seconds), (true, None));
 }
 
 #[test]
@@ -433,8 +421,8 @@ fn rejected_credentials_do_not_count_against_recovery() {
 fn effect_is_checked_once_after_downtime_of_operator() {
     let mut world = World::new(&json!({"duration": "10s", "effect": recovery()})).in_phase(InjectionPhase::Injected);
     world.advance_time(TimeDelta::minutes(10));
-    let interrupted_at = Some(world.now);
-    let mut observations = InjectionObservations { interrupted_at, has_checked_fault: true, ..Default::default() };
+    let since = Some(world.now);
+    let mut observations = InjectionObservations { since, has_checked_fault: true, ..Default::default() };
     let decision = world.decide(&observations);
     assert_eq!(
         (decision.status.phase, decision.effects),
@@ -448,8 +436,7 @@ fn effect_is_checked_once_after_downtime_of_operator() {
 fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
     let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
     world.advance_time(TimeDelta::minutes(10));
-    let mut observations =
-        InjectionObservations { interrupted_at: Some(world.now), ..InjectionObservations::default() };
+    let mut observations = InjectionObservations { since: Some(world.now), ..InjectionObservations::default() };
     assert!(world.decide(&observations).effects.contains(&InjectionEffect::CheckFault(0)));
     observations.has_checked_fault = true;
     let status = world.decide(&observations).status;
@@ -491,19 +478,6 @@ fn fault_that_ends_while_its_cluster_is_unreachable_is_not_complete() {
             assert_eq!(world.status().journal[0].needs_check, is_last_check);
         }
         assert_eq!(world.status().reason, expected);
-    }
-}
-
-#[test]
-fn blocked_revert_does_not_count_as_time_to_recover() {
-    for (delay, is_measured) in [(2, true), (20, false)] {
-        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
-        start_revert(&mut world);
-        world.advance_time(TimeDelta::seconds(delay));
-        let entries = [(0, EntryObservation::Reverted { message: String::new() })].into();
-        let status = world.decide(&InjectionObservations { entries, ..InjectionObservations::default() }).status;
-        assert_eq!(status.time_to_recover_seconds.is_some(), is_measured, "{}", status.message);
-        assert_eq!(status.had_outage, !is_measured);
     }
 }
 
@@ -671,11 +645,11 @@ fn target_that_disappeared_while_operator_was_down_has_no_time_to_recover() {
         let mut world = World::new(&json!({"duration": "10m"}));
         world.settle();
         world.now += TimeDelta::seconds(30);
-        let interrupted_at = was_down.then_some(world.now);
+        let since = was_down.then_some(world.now);
         let ended = EntryObservation::Ended { by_client: false, message: String::new() };
-        world.injection.status = Some(world.decide(&InjectionObservations { interrupted_at, ..entry(ended) }).status);
+        world.injection.status = Some(world.decide(&InjectionObservations { since, ..entry(ended) }).status);
         let deleted = EntryObservation::TargetDeleted { message: String::new() };
-        let status = world.decide(&InjectionObservations { interrupted_at, ..entry(deleted) }).status;
+        let status = world.decide(&InjectionObservations { since, ..entry(deleted) }).status;
         assert_eq!((status.phase, status.time_to_recover_seconds.is_none()), (InjectionPhase::Recovered, was_down));
     }
 }
@@ -688,7 +662,7 @@ fn injection_of_run_follows_its_step() {
     injection.metadata.owner_references = serde_json::from_value(owner).unwrap();
     injection.metadata.finalizers = Some(vec![soak_api::names::FINALIZER.into()]);
     let plan = InjectionPlan::parse(&injection.spec, "seed").unwrap();
-    let restarted = InjectionObservations { interrupted_at: Some(world.now), ..Default::default() };
+    let restarted = InjectionObservations { since: Some(world.now), ..Default::default() };
     assert_eq!(decide(Ok(&plan), &injection, &restarted, world.now).status.reason, reason::PENDING);
     let decide = |step| decide(Ok(&plan), &injection, &InjectionObservations { step, ..Default::default() }, world.now);
     let waiting = decide(None);
@@ -735,10 +709,9 @@ fn late_restore_is_outage_only_after_failed_request() {
         start_revert(&mut world);
         world.injection.status.as_mut().unwrap().journal[0].revert = RevertAction::Restore { manifest: json!({}) };
         world.advance_time(TimeDelta::seconds(20));
-        let (reverted, interrupted_at) =
+        let (reverted, since) =
             (EntryObservation::Reverted { message: String::new() }, has_failed.then_some(world.now));
-        world.injection.status =
-            Some(world.decide(&InjectionObservations { interrupted_at, ..entry(reverted) }).status);
+        world.injection.status = Some(world.decide(&InjectionObservations { since, ..entry(reverted) }).status);
         let recovery = RecoveryState::Healthy { at: world.now, unhealthy_at: None };
         let status = world.decide(&InjectionObservations { recovery, ..InjectionObservations::default() }).status;
         assert_eq!((status.phase, status.had_outage), (InjectionPhase::Recovered, has_failed));
@@ -754,8 +727,8 @@ fn injection_that_waits_for_hanging_cluster_reports_failure() {
         world.injection.status = Some(world.decide(&InjectionObservations::default()).status);
         world.advance_time(TimeDelta::seconds(seconds));
         world.apply(Event::Abort);
-        let resumed_at = has_restarted.then_some(world.now);
-        let status = world.decide(&InjectionObservations { resumed_at, ..InjectionObservations::default() }).status;
+        let since = has_restarted.then_some(world.now);
+        let status = world.decide(&InjectionObservations { since, ..InjectionObservations::default() }).status;
         assert_eq!((status.phase, !status.failure_message.is_empty()), (InjectionPhase::Skipped, fails));
     }
 }
@@ -814,31 +787,35 @@ fn aborted_injection_fails_if_deletion_of_one_target_has_failed() {
 }
 
 #[test]
-fn slow_recovery_soon_after_outage_is_not_measured() {
-    let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
-    world.healthy = false;
-    world.settle_after(TimeDelta::seconds(10));
-    for (since_outage, duration, is_measured) in [(30, 6, false), (30, 5, true), (60, 6, true)] {
-        let recovery = RecoveryState::Healthy { at: world.now + TimeDelta::seconds(duration), unhealthy_at: None };
-        let reconnected_at = Some(world.now - TimeDelta::seconds(since_outage));
-        let status = world.decide(&InjectionObservations { recovery, reconnected_at, ..Default::default() }).status;
-        assert_eq!(status.time_to_recover_seconds.is_some(), is_measured, "{}", status.message);
+fn late_revert_hides_time_to_recover_only_if_outages_cover_tenth_of_it() {
+    for (failing_seconds, is_measured) in [(0, true), (2, true), (4, false)] {
+        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+        start_revert(&mut world);
+        let failed_requests = [world.now..world.now + TimeDelta::seconds(failing_seconds)].into_iter().collect();
+        world.advance_time(TimeDelta::seconds(20));
+        let reverted = entry(EntryObservation::Reverted { message: String::new() });
+        let status = world.decide(&InjectionObservations { failed_requests, ..reverted }).status;
+        assert_eq!((status.had_outage, status.time_to_recover_seconds.is_some()), (!is_measured, is_measured));
     }
 }
 
 #[test]
-fn fault_confirmed_after_failed_request_has_no_time_to_recover() {
-    for (has_failed, is_deletion) in [(false, false), (true, false), (true, true)] {
-        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
-        let sent_at = world.now - TimeDelta::seconds(4);
-        world.injection.status.as_mut().unwrap().journaled_at = Some(sent_at);
-        start_revert(&mut world);
-        if is_deletion {
-            world.injection.status.as_mut().unwrap().journal[0].revert = RevertAction::Restore { manifest: json!({}) };
-        }
-        let (reverted, interrupted_at) =
-            (entry(EntryObservation::Reverted { message: String::new() }), has_failed.then_some(sent_at));
-        let status = world.decide(&InjectionObservations { interrupted_at, ..reverted }).status;
-        assert_eq!((status.had_outage, status.time_to_recover_seconds.is_none()), (has_failed, has_failed));
+fn restart_while_fault_lasts_keeps_time_to_recover() {
+    let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+    let since = Some(world.now + TimeDelta::seconds(8));
+    start_revert(&mut world);
+    let reverted = entry(EntryObservation::Reverted { message: String::new() });
+    assert!(world.decide(&InjectionObservations { since, ..reverted }).status.time_to_recover_seconds.is_some());
+}
+
+#[test]
+fn failed_requests_before_confirmation_of_fault_hide_time_to_recover() {
+    for has_failed in [false, true] {
+        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injecting);
+        let sent_at = world.now;
+        world.advance_time(TimeDelta::seconds(4));
+        let failed_requests = has_failed.then_some(sent_at..world.now).into_iter().collect();
+        let injected = entry(EntryObservation::Injected { at: world.now, message: String::new() });
+        assert_eq!(world.decide(&InjectionObservations { failed_requests, ..injected }).status.had_outage, has_failed);
     }
 }

@@ -237,7 +237,7 @@ fn recovery_during_downtime_of_operator_neither_fails_nor_is_measured() {
     world.advance_time(TimeDelta::hours(1));
     let at = world.now;
     let decide = |world: &World, recovery| {
-        world.decide(&InjectionObservations { recovery, interrupted_at: Some(at), ..InjectionObservations::default() })
+        world.decide(&InjectionObservations { recovery, since: Some(at), ..InjectionObservations::default() })
     };
     let unhealthy = RecoveryState::Unhealthy { message: "connecting".into() };
     assert_eq!(decide(&world, unhealthy.clone()).effects, [InjectionEffect::CheckRecovery]);

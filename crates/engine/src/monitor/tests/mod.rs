@@ -195,7 +195,8 @@ fn assertion_does_not_use_monitor_of_unreachable_cluster() {
         "phases": [{"name": "work", "steps": [{"name": "s", "sleep": {"duration": "1m"}}, assertion]}],
     }));
     world.evaluate_subjects(1, 0, &[("far/q", 1.0)]);
-    let cluster = soak_plan::ClusterObservation { outage: Some(at(30)..at(50)), ..Default::default() };
+    let cluster =
+        soak_plan::ClusterObservation { outages: [at(30)..at(50)].into_iter().collect(), ..Default::default() };
     world.clusters.insert("far".into(), cluster);
     world.evaluate(50, None);
     assert_eq!(world.alert_status().items[0].since, at(30), "the gap includes the time to notice the outage");
@@ -505,18 +506,4 @@ fn pending_alerts_do_not_displace_alert_that_fails_cycle() {
     }
     world.evaluate_subjects(6, 1, &subjects);
     assert!(world.alerts().contains(&("errors", Resolved)), "{:?}", world.alerts());
-}
-
-#[test]
-fn wait_for_monitor_is_outage_unless_expression_fails() {
-    let monitor = json!({"name": "m", "resource": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}, "value": "dyn('unknown')"});
-    let steps = json!([{"name": "a", "assert": {"conditions": [{"expression": "monitors.m.samples > 0"}]}}]);
-    let start = || start(json!({"monitors": [monitor], "phases": [{"name": "p", "steps": steps}]}));
-    let (silent, mut denied, mut incomplete) = (start(), start(), start());
-    denied.evaluate(1, None);
-    incomplete.evaluate(1, Some(1.0));
-    for (mut world, is_outage) in [(silent, true), (denied, true), (incomplete, false)] {
-        let phase = world.advance_seconds(20).current_section.unwrap().phases.remove(0);
-        assert_eq!((phase.had_outage, phase.delayed_at, phase.outcome), (is_outage, None, None));
-    }
 }

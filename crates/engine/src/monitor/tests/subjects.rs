@@ -394,10 +394,10 @@ fn alert_with_duration_does_not_fire_from_state_of_hanging_cluster() {
                 "alerts": [{"name": "High", "when": "value > 10.0", "for": "10s"}],
             }],
         }));
-        let cluster = |seconds, outage| soak_plan::ClusterObservation {
+        let cluster = |seconds, outage: Option<soak_api::outages::Period>| soak_plan::ClusterObservation {
             reachable: true,
             checked_at: Some(at(seconds)),
-            outage,
+            outages: outage.into_iter().collect(),
             ..Default::default()
         };
         world.clusters.insert("far".into(), cluster(1, None));
@@ -422,7 +422,11 @@ fn outage_before_swap_is_not_gap_of_monitor() {
     let mut world = start_with_roles(
         json!([{"name": "m", "cluster": "primary", "resource": {"apiVersion": "v1", "kind": "ConfigMap", "name": "q"}}]),
     );
-    let cluster = soak_plan::ClusterObservation { reachable: true, outage: Some(at(1)..at(60)), ..Default::default() };
+    let cluster = soak_plan::ClusterObservation {
+        reachable: true,
+        outages: [at(1)..at(60)].into_iter().collect(),
+        ..Default::default()
+    };
     world.clusters.insert("hub-b".into(), cluster);
     world.evaluate_subjects(3_600, 0, &[("hub-a/q", 1.0)]);
     world.evaluate_subjects(3_601, 0, &[("hub-b/q", 1.0)]);
@@ -435,7 +439,11 @@ fn outage_of_cluster_that_overlaps_downtime_counts_once() {
         json!([{"name": "m", "cluster": "hub-b", "resource": {"apiVersion": "v1", "kind": "ConfigMap", "name": "q"}}]),
     );
     world.evaluate_subjects(1, 0, &[("hub-b/q", 1.0)]);
-    let cluster = soak_plan::ClusterObservation { reachable: true, outage: Some(at(1)..at(60)), ..Default::default() };
+    let cluster = soak_plan::ClusterObservation {
+        reachable: true,
+        outages: [at(1)..at(60)].into_iter().collect(),
+        ..Default::default()
+    };
     world.clusters.insert("hub-b".into(), cluster);
     (world.now, world.interrupted_at) = (at(60), Some(at(50)));
     world.settle();

@@ -187,7 +187,7 @@ fn injection_that_was_never_created_does_not_succeed() {
     ] {
         let phase = phase_without_injection(duration, &observation);
         let fault = phase.steps.iter().find(|step| step.name == "fault").unwrap();
-        assert_eq!((fault.state, phase.had_outage), (state, true), "{phase:#?}");
+        assert_eq!(fault.state, state, "{phase:#?}");
         assert_eq!(phase.failure.is_some(), state == StepState::Failed, "{phase:#?}");
     }
 }
@@ -271,17 +271,6 @@ fn fault_delayed_past_last_step_is_untested() {
 }
 
 #[test]
-fn failed_stop_request_during_phase_counts_as_outage() {
-    let mut world = start_injection();
-    world.now += TimeDelta::seconds(2);
-    for (seconds_ago, expected) in [(1, true), (3, false)] {
-        let mut observations = world.observe();
-        observations.request_failed_at = Some(world.now - TimeDelta::seconds(seconds_ago));
-        assert_eq!(world.decide(&observations).status.current_section.unwrap().phases[0].had_outage, expected);
-    }
-}
-
-#[test]
 fn fault_that_ends_before_next_step_is_untested() {
     for (end, expected_reason, verdict) in
         [("revertedAt", reason::NO_OVERLAP, RunPhase::Inconclusive), ("other", "", RunPhase::Succeeded)]
@@ -317,7 +306,7 @@ fn run_with_brief_fault(steps: Value, delay: i64) -> RunState {
         if index > 0 {
             world.now += TimeDelta::seconds(delay);
         }
-        let result = StepResult { outputs, had_outage: delay > 5, ..StepResult::succeeded() };
+        let result = StepResult { outputs, ..StepResult::succeeded() };
         world.finish_step(world.started_steps[index].0.clone(), result);
     }
     world.run_for(HOUR)

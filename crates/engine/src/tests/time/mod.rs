@@ -3,3 +3,4 @@
 pub(crate) mod clock_skew;
 pub(crate) mod injection_timing;
 pub(crate) mod long_steps;
+mod outages;

@@ -106,7 +106,9 @@ pub(crate) fn draw_grid(svg: &mut Svg, y: &Scale, unit: &str) {
 pub(crate) fn draw_series(series: &Series, metric: &MetricReport, before: Option<&Series>) -> String {
     let old = before.map(Series::sorted).unwrap_or_default();
     let band = percentile(&old, 0.05).zip(percentile(&old, 0.95));
-    let (first, last) = (series.cycles.first().copied().unwrap_or(0), series.cycles.last().copied().unwrap_or(1));
+    let unknown = series.unknown.iter().step_by(series.unknown.len() / MAX_POINTS + 1).copied();
+    let cycles = series.cycles.iter().copied().chain(unknown.clone().map(|(cycle, _)| cycle));
+    let (first, last) = (cycles.clone().min().unwrap_or(0), cycles.max().unwrap_or(1));
     let low = band.map_or(metric.min, |(low, _)| low.min(metric.min));
     let high = band.map_or(metric.max, |(_, high)| high.max(metric.max));
     let x = Scale::new((f64::from(first), f64::from(last)), PLOT_X);
@@ -139,6 +141,8 @@ pub(crate) fn draw_series(series: &Series, metric: &MetricReport, before: Option
         if series.values.len() <= MAX_LARGE_POINTS { ("dot few", "dot few outlier") } else { ("dot", "dot outlier") };
     svg.dots(usual, points().filter(|(cycle, _)| !outliers.contains(cycle)).map(position));
     svg.dots(outlying, points().filter(|(cycle, _)| outliers.contains(cycle)).map(position));
+    // A long outage must not squeeze the known values, so its mark stays at the edge.
+    svg.dots("dot few bound", unknown.map(|(cycle, bound)| position((cycle, bound.max(low).min(high)))));
     svg.line("median", (PLOT_X.0, y.at(metric.p50.value)), (PLOT_X.1, y.at(metric.p50.value)));
     svg.line("p95", (PLOT_X.0, y.at(metric.p95.value)), (PLOT_X.1, y.at(metric.p95.value)));
     draw_slope(&mut svg, series, metric, &x, &y);

@@ -1,81 +1,32 @@
-//! Cached runs. Their spec and status remain strings until they are needed, because a string takes a tenth of the
-//! memory of the parsed object, and most runs are idle.
+//! Cached runs, with the fields that schedules and metrics need.
 
 use std::{
-    borrow::Cow,
     collections::{BTreeSet, HashSet},
     sync::Arc,
 };
 
 use chrono::{DateTime, Utc};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference, Time};
-use kube::Resource;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use parking_lot::Mutex;
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 use serde_json::Value;
 
-use super::{
-    content::{CachedObject, Content, MAX_SHORT_CONTENT},
-    raw_json::RawJson,
-};
+use super::{Cached, Received, Watched, content::MAX_SHORT_CONTENT, metadata::ReadMetadata, raw_json::RawJson};
 use soak_api::{
     SoakRun, SoakSchedule,
     checkpoint::{RunPhase, RunState},
     limits,
-    names::FINALIZER,
     spec::soakschedule::History,
 };
 use soak_engine::schedule::RunObservation;
 use soak_plan::run::template;
 
-/// Metadata that the operator reads. Managed fields alone can be longer than the rest of the object.
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub(crate) struct ReadMetadata {
-    name: Option<String>,
-    namespace: Option<String>,
-    uid: Option<String>,
-    resource_version: Option<String>,
-    generation: Option<i64>,
-    creation_timestamp: Option<Time>,
-    deletion_timestamp: Option<Time>,
-    finalizers: Option<Vec<String>>,
-    owner_references: Vec<OwnerReference>,
-    annotations: ReadAnnotations,
-}
+/// Cached run.
+pub type CachedRun = Cached<SoakRun>;
 
-impl ReadMetadata {
-    /// Returns the controlling owner if it has the kind `K`.
-    fn controller<K: Resource<DynamicType = ()>>(&self) -> Option<&OwnerReference> {
-        let owner = self.owner_references.iter().find(|it| it.controller == Some(true))?;
-        let has_kind = owner.kind == K::kind(&()) && owner.api_version.split('/').next() == Some(&*K::group(&()));
-        // The API server doesn't limit the length of these fields.
-        (has_kind && owner.api_version.len() + owner.name.len() + owner.uid.len() <= 512).then_some(owner)
-    }
-}
-
-#[derive(Debug, Default, Deserialize)]
-struct ReadAnnotations {
-    #[serde(rename = "soak.dev/scheduled-at")]
-    scheduled_at: Option<String>,
-}
-
-/// Response to a write. Only the metadata is parsed.
-#[derive(Debug, Deserialize)]
-pub struct WrittenMetadata {
-    /// Metadata without managed fields, labels and annotations.
-    #[serde(deserialize_with = "metadata")]
-    pub metadata: ObjectMeta,
-}
-
-/// Run that has not been parsed. It can be an invalid [`SoakRun`], so that one such object doesn't interrupt the watch.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "Received")]
-pub struct CachedRun {
-    metadata: ObjectMeta,
-    spec: Arc<str>,
-    status: Arc<str>,
-    content: Content,
+/// Fields of a run that the operator reads without a reconcile.
+#[derive(Clone, Debug)]
+pub struct RunSummary {
     phase: RunPhase,
     schedule: Option<Box<ScheduledRun>>,
 }
@@ -89,16 +40,6 @@ struct ScheduledRun {
     aborting: bool,
     /// Whether the run has finished, but its next run attempt is about to start.
     awaits_rerun: bool,
-}
-
-/// Object as the API server returns it.
-#[derive(Deserialize)]
-pub(crate) struct Received {
-    pub(crate) metadata: ReadMetadata,
-    #[serde(default)]
-    pub(crate) spec: RawJson,
-    #[serde(default)]
-    pub(crate) status: RawJson,
 }
 
 /// Fields of a spec or a status that are read immediately. Fields with an unexpected type count as absent.
@@ -119,15 +60,18 @@ impl RawJson {
     }
 }
 
-impl From<Received> for CachedRun {
-    fn from(Received { metadata, spec, status }: Received) -> Self {
+impl Watched for SoakRun {
+    type Summary = RunSummary;
+
+    fn from_parts(metadata: ObjectMeta, spec: Self::Spec, status: Option<RunState>) -> Self {
+        Self { metadata, spec, status }
+    }
+
+    fn summarize(Received { metadata, spec, status }: &Received) -> RunSummary {
         let fields = status.read_fields();
         let phase = RunPhase::deserialize(&fields.phase).unwrap_or_default();
-        let owner = metadata.controller::<SoakSchedule>().map(|schedule| vec![schedule.clone()]);
-        let schedule = owner.is_some().then(|| Box::new(ScheduledRun::of(&metadata, &spec, &fields, phase)));
-        let mut metadata = ObjectMeta::from(metadata);
-        metadata.owner_references = owner.or(metadata.owner_references);
-        Self { metadata, spec: spec.0, status: status.0, content: Content::Cached, phase, schedule }
+        let schedule = metadata.controller::<SoakSchedule>();
+        RunSummary { phase, schedule: schedule.map(|_| Box::new(ScheduledRun::of(metadata, spec, &fields, phase))) }
     }
 }
 
@@ -148,18 +92,18 @@ impl ScheduledRun {
 impl CachedRun {
     /// Returns the name and the UID of the schedule that controls the run.
     pub fn schedule(&self) -> Option<(&str, &str)> {
-        let owner = self.schedule.as_ref().and(self.metadata.owner_references.as_ref())?.first()?;
+        let owner = self.summary.schedule.as_ref().and(self.metadata.owner_references.as_ref())?.first()?;
         Some((&owner.name, &owner.uid))
     }
 
     /// Returns the observation for the schedule of the run, or `None` if the run has no schedule.
     pub fn observation(&self) -> Option<RunObservation> {
-        let schedule = self.schedule.as_ref()?;
+        let schedule = self.summary.schedule.as_ref()?;
         let created = self.metadata.creation_timestamp.as_ref();
         Some(RunObservation {
             name: self.metadata.name.clone().unwrap_or_default(),
             uid: self.metadata.uid.clone().unwrap_or_default(),
-            phase: if schedule.awaits_rerun { RunPhase::Pending } else { self.phase },
+            phase: if schedule.awaits_rerun { RunPhase::Pending } else { self.summary.phase },
             created_at: created.and_then(|at| DateTime::from_timestamp(at.0.as_second(), 0)).unwrap_or_default(),
             finished_at: schedule.finished_at,
             scheduled_at: schedule.scheduled_at,
@@ -169,85 +113,13 @@ impl CachedRun {
         })
     }
 
-    /// Returns the parsed run.
-    ///
-    /// # Errors
-    ///
-    /// Returns an error if the spec is too large, or if the run is older than the schema and doesn't match it.
-    pub fn parse(&self) -> serde_json::Result<SoakRun> {
-        Ok(SoakRun {
-            metadata: self.metadata.clone(),
-            spec: limits::parse(&*self.spec)?,
-            status: serde_json::from_str(&self.status)?,
-        })
-    }
-
-    /// Returns the parsed status, or `None` if it is missing or invalid.
-    pub fn parse_status(&self) -> Option<RunState> {
-        serde_json::from_str(&self.status).ok()
-    }
-
-    /// Returns the memory that a reconcile needs for the spec, in bytes.
-    pub fn parsed_size(&self) -> usize {
-        match self.content {
-            Content::Omitted(bytes) => bytes,
-            _ => limits::tree_bytes(self.spec.as_bytes()),
-        }
-    }
-
     /// Returns the names of the fields that the spec sets, see [`template::specified_fields`].
     pub fn spec_fields(&self) -> BTreeSet<String> {
         limits::parse(&*self.spec).map(|spec| template::specified_fields(&spec)).unwrap_or_default()
     }
 
     pub const fn phase(&self) -> RunPhase {
-        self.phase
-    }
-}
-
-impl Resource for CachedRun {
-    type DynamicType = ();
-    type Scope = <SoakRun as Resource>::Scope;
-
-    fn kind((): &()) -> Cow<'_, str> {
-        SoakRun::kind(&())
-    }
-
-    fn group((): &()) -> Cow<'_, str> {
-        SoakRun::group(&())
-    }
-
-    fn version((): &()) -> Cow<'_, str> {
-        SoakRun::version(&())
-    }
-
-    fn plural((): &()) -> Cow<'_, str> {
-        SoakRun::plural(&())
-    }
-
-    fn meta(&self) -> &ObjectMeta {
-        &self.metadata
-    }
-
-    fn meta_mut(&mut self) -> &mut ObjectMeta {
-        &mut self.metadata
-    }
-}
-
-impl CachedObject for CachedRun {
-    fn reserve_memory(&mut self) {
-        self.content = Content::reserve(&self.metadata, self.spec.len() + self.status.len(), || self.parsed_size());
-        if self.content.is_omitted() {
-            (self.spec, self.status) = (RawJson::default().0, RawJson::default().0);
-        }
-    }
-
-    fn content(&self) -> &Content {
-        &self.content
-    }
-
-    fn status_error(&self) -> Option<String> {
-        serde_json::from_str::<Option<RunState>>(&self.status).err().map(|error| error.to_string())
+        self.summary.phase
     }
 }
 
@@ -275,41 +147,16 @@ impl SpecPool {
     }
 }
 
-impl From<ReadMetadata> for ObjectMeta {
-    fn from(read: ReadMetadata) -> Self {
-        Self {
-            owner_references: read.controller::<SoakRun>().map(|run| vec![run.clone()]),
-            name: read.name,
-            namespace: read.namespace,
-            uid: read.uid,
-            resource_version: read.resource_version,
-            generation: read.generation,
-            creation_timestamp: read.creation_timestamp,
-            deletion_timestamp: read.deletion_timestamp,
-            finalizers: read.finalizers.map(shorten_finalizers),
-            ..Self::default()
-        }
-    }
-}
-
-/// Keeps the finalizer of the operator and one other, which shows that the list can be incomplete. Their number has no limit.
-fn shorten_finalizers(all: Vec<String>) -> Vec<String> {
-    let own = all.iter().find(|it| *it == FINALIZER).cloned();
-    all.into_iter().find(|it| it != FINALIZER).into_iter().chain(own).collect()
-}
-
-pub(crate) fn metadata<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
-    ReadMetadata::deserialize(deserializer).map(ObjectMeta::from)
-}
-
 #[cfg(test)]
 mod tests {
-    use kube::api::{ObjectList, WatchEvent};
+    use kube::{
+        Resource,
+        api::{ObjectList, WatchEvent},
+    };
     use serde_json::json;
-    use soak_api::FailureInjection;
+    use soak_api::{FailureInjection, names::FINALIZER};
 
     use super::*;
-    use crate::controller::Cached;
 
     fn cached(version: &str, spec: &Value) -> CachedRun {
         serde_json::from_value(json!({
