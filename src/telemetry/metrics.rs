@@ -17,12 +17,12 @@ use super::{
     run_state::RunView,
     schedule_series::{ScheduleSeries, ScheduleState},
 };
-use soak_api::names;
+use soak_api::Reason;
 
 /// Content type of [`Metrics::render`].
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// Label of failures whose reason is not one of the operator's own ([`names::reason::ALL`]). Servers of tenants can return any reason.
+/// Label of failures whose reason is not one of the operator's own ([`Reason::ALL`]). Servers of tenants can return any reason.
 const OTHER: &str = "other";
 
 /// Upper bounds in seconds. A reconcile consists of a few requests to the API server.
@@ -283,7 +283,7 @@ impl Metrics {
     /// Counts a failed step attempt.
     pub fn record_step_failure(&self, namespace: &str, run: &str, kind: &'static str, reason: &str) {
         self.update(namespace, run, Update::Count(families::STEP_FAILURES, None, 1.0));
-        let label = names::reason::ALL.iter().find(|(name, _)| *name == reason).map_or(OTHER, |(name, _)| *name);
+        let label = Reason::ALL.iter().find(|(name, _)| *name == reason).map_or(OTHER, |(name, _)| *name);
         self.step_failures.with_label_values(&[kind, label]).inc();
     }
 

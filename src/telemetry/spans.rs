@@ -55,7 +55,7 @@ impl Builder<'_> {
         let error = (status.phase == RunPhase::Failed).then_some(status.reason.as_str());
         let attributes = [
             KeyValue::new("soak.verdict", status.phase.as_str()),
-            KeyValue::new("soak.reason", status.reason.clone()),
+            KeyValue::new("soak.reason", status.reason.to_string()),
             KeyValue::new("soak.run.attempt", i64::from(status.attempt)),
         ];
         self.add("run".into(), (self.trace.run(), 0), (status.started_at, status.finished_at), error, attributes);

@@ -8,7 +8,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, Operator, plugin};
-use soak_api::names::{label, reason};
+use soak_api::names::label;
 
 fn config_map(value: u32) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "system"}, "data": {"value": value.to_string()}})
@@ -55,13 +55,13 @@ async fn run_is_compared_with_baseline_that_its_account_can_read() {
     namespace
         .allow("runs", json!([{"apiGroups": ["soak.dev"], "resources": ["soakruns"], "verbs": ["get", "list"]}]))
         .await;
-    expect("first", reason::NO_BASELINE, "no earlier run").await;
+    expect("first", "NoBaseline", "no earlier run").await;
     start("same", 100, json!({"run": "first"}), "10ms").await;
-    expect("same", reason::CRITERIA_MET, "1 of 1 checks succeeded").await;
+    expect("same", "CriteriaMet", "1 of 1 checks succeeded").await;
     start("worse", 150, json!({"lastRuns": 3}), "10ms").await;
-    expect("worse", reason::CRITERIA_NOT_MET, "since 2 earlier runs is 50 %").await;
+    expect("worse", "CriteriaNotMet", "since 2 earlier runs is 50 %").await;
     start("other", 100, json!({"run": "first"}), "20ms").await;
-    expect("other", reason::BASELINE_UNUSABLE, "run first is not comparable").await;
+    expect("other", "BaselineUnusable", "run first is not comparable").await;
     let trend = String::from_utf8(plugin(&namespace, &["trend", "first", "same", "worse"]).stdout).unwrap();
     assert!(trend.contains("▁▁█") && trend.contains("since 2 earlier runs is 50 %"), "{trend}");
 
@@ -74,7 +74,7 @@ async fn run_is_compared_with_baseline_that_its_account_can_read() {
     }
     for name in ["lost", "still-lost"] {
         start(name, 150, json!({"lastRuns": 3}), "10ms").await;
-        expect(name, reason::INCONCLUSIVE, "to start a new baseline").await;
+        expect(name, "Inconclusive", "to start a new baseline").await;
     }
     namespace.delete().await;
 }
@@ -95,12 +95,12 @@ async fn cycle_whose_fault_had_no_effect_is_inconclusive() {
     };
     namespace.create_run("with", deletion("object == null", "2m")).await;
     let status = namespace.wait_until_finished("with").await.status.unwrap();
-    assert_eq!(status.reason, reason::CRITERIA_MET, "{}", status.message);
+    assert_eq!(status.reason, "CriteriaMet", "{}", status.message);
     namespace.apply(config_map(1)).await;
     namespace.create_run("without", deletion("object.data.value == '2'", "1s")).await;
     let status = namespace.wait_until_finished("without").await.status.unwrap();
-    assert_eq!(status.reason, reason::INCONCLUSIVE, "{}", status.message);
-    assert!(status.recent_cycles[0].reason.starts_with(reason::NO_EFFECT), "{:?}", status.recent_cycles);
+    assert_eq!(status.reason, "Inconclusive", "{}", status.message);
+    assert!(status.recent_cycles[0].reason.starts_with("NoEffect"), "{:?}", status.recent_cycles);
     own.delete().await;
     namespace.delete().await;
 }
@@ -130,11 +130,7 @@ async fn harmless_patch_and_misspelled_object_do_not_count_as_effect() {
     };
     namespace.create_run("harmless", run("web")).await;
     let status = namespace.wait_until_finished("harmless").await.status.unwrap();
-    assert!(
-        status.recent_cycles.iter().all(|it| it.reason.starts_with(reason::NO_EFFECT)),
-        "{:?}",
-        status.recent_cycles
-    );
+    assert!(status.recent_cycles.iter().all(|it| it.reason.starts_with("NoEffect")), "{:?}", status.recent_cycles);
     namespace.create_run("misspelled", run("wep")).await;
     let run = namespace.wait_until_finished("misspelled").await;
     let record = namespace.records(&run, "cycle").await[0].to_string();

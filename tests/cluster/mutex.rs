@@ -8,7 +8,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, Operator, phase, wait_for};
-use soak_api::{SoakRun, checkpoint::RunPhase, names::reason};
+use soak_api::{SoakRun, checkpoint::RunPhase};
 
 fn spec(seconds: u32) -> Value {
     json!({"mutex": {"name": "hubs"}, "phases": [{"name": "work", "steps": [{"name": "nap", "sleep": {"duration": format!("{seconds}s")}}]}]})
@@ -16,7 +16,7 @@ fn spec(seconds: u32) -> Value {
 
 fn waits_for(run: &SoakRun, holder: &str) -> bool {
     let status = run.status.clone().unwrap_or_default();
-    status.reason == reason::WAITING_FOR_MUTEX && status.message.contains(&format!("run {holder},"))
+    status.reason == "WaitingForMutex" && status.message.contains(&format!("run {holder},"))
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use clap::CommandFactory;
 use regex::Regex;
 use serde_json::Value;
 
-use soak_api::names::{condition_type, event, label, reason};
+use soak_api::names::{condition_type, event, label};
 use soak_fixtures::{
     command_names,
     release::{Names, Release, check_names},
@@ -89,7 +89,7 @@ fn released_reasons_and_labels_exist() {
     for (subject, constants) in [
         ("condition types", condition_type::ALL),
         ("labels and annotations", label::ALL),
-        ("reasons", reason::ALL),
+        ("reasons", soak_api::Reason::ALL),
         ("reasons of events", event::ALL),
     ] {
         names.add(subject, constants.iter().map(|(name, _)| name));

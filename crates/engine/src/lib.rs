@@ -22,7 +22,7 @@ mod tests;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use soak_api::{
-    Condition, ConditionStatus, RunState, SoakRun,
+    Condition, ConditionStatus, Reason, RunState, SoakRun,
     status::{condition, run::CheckpointError},
     text,
 };
@@ -76,7 +76,7 @@ pub fn wait_for_template(
     observations: Observations,
     now: DateTime<Utc>,
 ) -> Decision {
-    let validation = Validation::NotYet { reason: missing.reason.clone(), message: missing.message.clone() };
+    let validation = Validation::NotYet { reason: missing.reason.as_str().into(), message: missing.message.clone() };
     let observations = Observations { validation: Some(validation), ..observations };
     let mut status = run.status.clone().unwrap_or_default();
     let mut context = Context::new(run, &observations, now);
@@ -179,7 +179,7 @@ fn set_condition(
     conditions: &mut Vec<Condition>,
     type_: &str,
     status: ConditionStatus,
-    reason: &str,
+    reason: &Reason,
     message: &str,
     generation: i64,
     now: DateTime<Utc>,
@@ -189,7 +189,7 @@ fn set_condition(
         status,
         observed_generation: generation,
         last_transition_time: now,
-        reason: text::cut(reason, text::REASON),
+        reason: reason.to_string(),
         message: text::cut(message, 1_024),
     };
     condition::set(conditions, new);

@@ -16,7 +16,7 @@ use crate::controller::driver::{
 };
 use soak_actions::faults::{InjectionIdentity, MAX_DECISION_AGE, RecoveryWatch};
 use soak_api::{
-    FailureInjection, checkpoint::is_same_cluster, names::reason, outages::Outages, status::injection::JournalEntry,
+    FailureInjection, Reason, checkpoint::is_same_cluster, outages::Outages, status::injection::JournalEntry,
 };
 use soak_limits::{clock, fair::may_take};
 use soak_net::cluster::{Cluster, connections::RemoteLease, error::Class, object::SHORT_TIMEOUT_SECONDS};
@@ -201,9 +201,8 @@ impl InjectionCache {
 
     /// Returns whether the kubeconfig of the injection is missing, invalid or rejected.
     pub(super) fn lacks_credentials(&self) -> bool {
-        let reasons =
-            [reason::UNAUTHORIZED, reason::SECRET_NOT_FOUND, reason::SECRET_INVALID, reason::PERMISSION_DENIED];
-        self.remote.lock().as_ref().is_some_and(|remote| reasons.contains(&remote.lease.health().reason.as_str()))
+        let reasons = [Reason::Unauthorized, Reason::SecretNotFound, Reason::SecretInvalid, Reason::PermissionDenied];
+        self.remote.lock().as_ref().is_some_and(|remote| reasons.contains(&remote.lease.health().reason))
     }
 
     pub(super) fn take_health(&self) -> RecoveryWatch {
@@ -310,10 +309,7 @@ impl InjectionCache {
         let Some(lease) = remote.as_ref().map(|remote| &remote.lease) else { return false };
         match lease.cluster() {
             Some(cluster) => !identity.is_empty() && !is_same_cluster(&cluster.identity, identity),
-            None => {
-                deleted
-                    && [reason::SECRET_NOT_FOUND, Class::Forbidden.reason()].contains(&lease.health().reason.as_str())
-            }
+            None => deleted && [Reason::SecretNotFound, Class::Forbidden.reason()].contains(&lease.health().reason),
         }
     }
 
@@ -358,7 +354,7 @@ impl Caches<InjectionCache> {
         if !may_take(in_namespace, max_active.saturating_sub(namespaces.len())) {
             let elsewhere = namespaces.len() - in_namespace;
             return Some(TargetSearch::NotYet {
-                reason: reason::TOO_MANY_ACTIVE.into(),
+                reason: Reason::TooManyActive,
                 message: format!(
                     "{in_namespace} injections are active in this namespace and {elsewhere} in others; \
                      the limit for all namespaces is {max_active}, and one namespace can use at most half of that limit"
@@ -368,7 +364,7 @@ impl Caches<InjectionCache> {
         let active = stored_holders(uid, stored.into_iter());
         let starting = cached_holders(&caches, uid);
         if let Some(message) = find_conflict(&claims, before.iter().chain(&active).chain(&starting), namespace) {
-            return Some(TargetSearch::NotYet { reason: reason::CONFLICT.into(), message });
+            return Some(TargetSearch::NotYet { reason: Reason::Conflict, message });
         }
         if let Some(cache) = caches.get(uid) {
             cache.inner.lock().active =
@@ -415,7 +411,6 @@ mod tests {
     use super::*;
     use soak_api::{
         FailureInjectionSpec, FailureInjectionStatus,
-        names::reason::CONNECTING,
         status::injection::{FieldChange, InjectionPhase, RevertAction},
     };
     use soak_net::{
@@ -481,11 +476,9 @@ mod tests {
         let error = InjectionCache::default().remote(connect, true, "endpoint:a").map(drop).unwrap_err();
         assert!(error.starts_with("its URL or certificate authority has changed"), "{error}");
         lease.set_cluster(None);
-        for (reason, deleted, lost) in [
-            (CONNECTING, true, false),
-            (reason::SECRET_NOT_FOUND, false, false),
-            (reason::SECRET_NOT_FOUND, true, true),
-        ] {
+        for (reason, deleted, lost) in
+            [("Connecting", true, false), ("SecretNotFound", false, false), ("SecretNotFound", true, true)]
+        {
             lease.set_reason(reason);
             assert_eq!(is_lost(deleted), lost, "{reason} {deleted}");
         }

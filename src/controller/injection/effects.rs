@@ -15,8 +15,7 @@ use super::{CachedInjection, InjectionReconciler};
 use crate::controller::driver::{ReconcileError, api_error};
 use soak_actions::faults::{self, FaultContext, InjectionIdentity, RecoveryWatch};
 use soak_api::{
-    FailureInjection,
-    names::reason,
+    FailureInjection, Reason,
     spec::fault::Fault,
     status::injection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
 };
@@ -148,7 +147,7 @@ impl InjectionReconciler<'_> {
                     self.cache.record_attempt(&InjectionEffect::FindTargets, true, None);
                     observations.yield_reason = Some(message);
                 } else {
-                    let failed = EntryObservation::Failed { reason: reason::CONFLICT.into(), message };
+                    let failed = EntryObservation::Failed { reason: Reason::Conflict, message };
                     observations.entries.extend(entries.into_iter().map(|(index, _)| (index, failed.clone())));
                 }
                 return Ok(true);
@@ -212,7 +211,7 @@ impl InjectionReconciler<'_> {
         let (identity, journal, deadline) = (self.identity(), self.status().journal, self.status().deadline);
         // If another client has ended the fault, that client has restored the values.
         let revert_started_at =
-            self.status().revert_started_at.filter(|_| self.status().termination_reason != reason::TARGET_MODIFIED);
+            self.status().revert_started_at.filter(|_| self.status().termination_reason != Reason::TargetModified);
         // Regular checks must finish by the deadline. The last check starts at the deadline, so it has a separate timeout.
         let has_checked_fault = observations.has_checked_fault;
         let deadline = if has_checked_fault { Some(soak_limits::clock::now() + LAST_CHECK_TIMEOUT) } else { deadline };
@@ -354,13 +353,13 @@ impl InjectionReconciler<'_> {
     async fn find_targets(&self, decided_at: Instant, cluster: Result<Cluster, String>) -> TargetSearch {
         if !self.ctx.kill_switch.is_known() {
             let message = "The operator has not read the kill switch yet".into();
-            let reason = if self.ctx.started_at.elapsed() < STARTUP_TIME { reason::PENDING } else { reason::HALTED };
-            return TargetSearch::NotYet { reason: reason.into(), message };
+            let reason = if self.ctx.started_at.elapsed() < STARTUP_TIME { Reason::Pending } else { Reason::Halted };
+            return TargetSearch::NotYet { reason, message };
         }
         let identity = self.identity();
         let cluster = match cluster {
             Ok(cluster) => cluster,
-            Err(message) => return TargetSearch::NotYet { reason: reason::CLUSTER_UNREACHABLE.into(), message },
+            Err(message) => return TargetSearch::NotYet { reason: Reason::ClusterUnreachable, message },
         };
         let context = self.fault_context(&identity, decided_at, &cluster);
         // An API server can delay the search, so the cached injections are released first.
@@ -373,7 +372,7 @@ impl InjectionReconciler<'_> {
         };
         let found = faults::find_targets(&context).await;
         if let (TargetSearch::NoMatch { .. }, Some(message)) = (&found, restoring) {
-            return TargetSearch::NotYet { reason: reason::CONFLICT.into(), message };
+            return TargetSearch::NotYet { reason: Reason::Conflict, message };
         }
         let TargetSearch::Targets { journal, .. } = &found else { return found };
         if self.injection.spec.dry_run {

@@ -41,9 +41,9 @@ use cache::InjectionCache;
 use kill_switch::KillSwitch;
 use soak_actions::faults::{self, InjectionIdentity};
 use soak_api::{
-    ConditionStatus, FailureInjection, FailureInjectionStatus,
+    ConditionStatus, FailureInjection, FailureInjectionStatus, Reason,
     limits::MAX_TREE,
-    names::{FINALIZER, condition_type, reason},
+    names::{FINALIZER, condition_type},
     status::{condition, injection::InjectionPhase},
     test_switches,
 };
@@ -167,7 +167,7 @@ async fn update_gauges(ctx: &InjectionContext) {
 
 fn has_failed_revert(status: &FailureInjectionStatus) -> bool {
     let stalled = condition::find(&status.conditions, condition_type::STALLED);
-    status.reason == reason::LEFT_BEHIND || stalled.is_some_and(|it| it.status == ConditionStatus::True)
+    status.reason == Reason::LeftBehind || stalled.is_some_and(|it| it.status == ConditionStatus::True)
 }
 
 impl Reconciler for InjectionContext {

@@ -9,9 +9,8 @@ use tracing::warn;
 use super::prepare::plans::PlanResult;
 use crate::telemetry::{Metrics, RunView, Timed};
 use soak_api::{
-    SoakRun,
+    Reason, SoakRun,
     checkpoint::{Outcome, OutputValue, RunState, SectionKind, SectionStatus, StepState},
-    names::reason,
     spec::{monitor::Severity, step::InjectStep},
 };
 use soak_plan::run::StepPlan;
@@ -93,7 +92,7 @@ impl<'a> RunMetrics<'a> {
         let all = Severity::ALL.map(Severity::as_str);
         let severities: &[&'static str] = if plan.monitors.is_empty() { &[] } else { &all };
         let kinds = self.steps(&SECTIONS).map(|step| step.action.kind());
-        let failures = kinds.flat_map(|kind| common_failures(kind).iter().map(move |reason| (kind, *reason)));
+        let failures = kinds.flat_map(|kind| common_failures(kind).iter().map(move |reason| (kind, reason.as_str())));
         self.metrics.initialize_run(&self.namespace, &self.name, &outcomes, severities, failures);
         if !status.phase.is_final() {
             let phases = plan.section(SectionKind::Cycle).iter().map(|phase| Timed::Phase(&phase.name));
@@ -178,13 +177,13 @@ impl<'a> RunMetrics<'a> {
 }
 
 /// Returns the most common reasons for which steps of a kind fail.
-fn common_failures(kind: &str) -> &'static [&'static str] {
+fn common_failures(kind: &str) -> &'static [Reason] {
     match kind {
-        "pod" | "job" => &[reason::NON_ZERO_EXIT, reason::OOM_KILLED, reason::TIMEOUT],
-        "wait" | "resource" => &[reason::CONDITION_FAILED, reason::TIMEOUT],
-        "http" => &[reason::TIMEOUT, reason::UNEXPECTED_RESPONSE],
-        "load" => &[reason::LOAD_FAILED, reason::TIMEOUT],
-        _ => &[reason::TIMEOUT],
+        "pod" | "job" => &[Reason::NonZeroExit, Reason::OomKilled, Reason::Timeout],
+        "wait" | "resource" => &[Reason::ConditionFailed, Reason::Timeout],
+        "http" => &[Reason::Timeout, Reason::UnexpectedResponse],
+        "load" => &[Reason::LoadFailed, Reason::Timeout],
+        _ => &[Reason::Timeout],
     }
 }
 

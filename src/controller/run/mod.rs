@@ -33,10 +33,9 @@ use machine::RunReconciler;
 use prepare::template::{self, ResolveError};
 use serde_json::json;
 use soak_api::{
-    SoakRun,
+    Reason, SoakRun,
     checkpoint::RunPhase,
     limits::{MAX_TREE, tree_bytes},
-    names::reason,
     status::run::CheckpointError,
 };
 use soak_limits::{
@@ -114,7 +113,7 @@ fn share_of(metadata: &ObjectMeta) -> String {
 
 /// Reports that a run waits for memory: in the status of a new run, and otherwise with an event.
 async fn report_waiting(ctx: &RunContext, run: &CachedRun, error: &OutOfMemory) {
-    let (reason, message) = (reason::OUT_OF_MEMORY, format!("Waiting for memory: {error}"));
+    let (reason, message) = (Reason::OutOfMemory, format!("Waiting for memory: {error}"));
     if run.phase() != RunPhase::Pending {
         let note = ObjectEvent { type_: ObjectEventType::Warning, reason: reason.into(), message };
         ctx.controller.events.record(run.object_ref(&()), note);

@@ -10,9 +10,8 @@ use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::monitors::{MonitorCluster, MonitorContext, Monitors};
 use soak_analysis::{Bucket, Series};
 use soak_api::{
-    SoakRun,
+    Reason, SoakRun,
     checkpoint::{RunState, SectionStatus},
-    names::reason,
     records::{AlertRecord, BucketRecord, MonitorRecord, SeriesRecord},
 };
 use soak_engine::monitor::{self, bucket_width, was_firing_during};
@@ -67,7 +66,7 @@ pub fn observe(
 fn monitor_cluster(monitor: &MonitorPlan, status: &RunState, clusters: &RunClusters) -> MonitorCluster {
     let target = monitor::resolve_cluster(monitor, &status.roles).unwrap_or_default();
     let cluster = match clusters.remote_clusters.get(&target) {
-        Some((_, health)) if health.reason == reason::CONNECTING => Ok(None),
+        Some((_, health)) if health.reason == Reason::Connecting => Ok(None),
         Some((_, health)) if !health.is_reachable => Err(format!("cluster {target}: {}", health.message)),
         _ => clusters.get(&target).map(|cluster| Some(cluster.clone())).map_err(|failure| failure.message),
     };

@@ -14,9 +14,9 @@ use super::{
 };
 use crate::controller::run::context::{self, RunContext, run_identity};
 use soak_api::{
-    SoakRun,
+    Reason, SoakRun,
     checkpoint::{Notification, NotificationKind, RecordRef, StepState},
-    names::{GROUP, VERSION, event, reason},
+    names::{GROUP, VERSION, event},
     records::CycleRecord,
     spec::{
         monitor::Severity,
@@ -49,7 +49,7 @@ const MONITOR_ALERT_DURATION: TimeDelta = TimeDelta::hours(1);
 #[derive(Debug)]
 pub struct SendFailure {
     /// Machine-readable reason in CamelCase.
-    pub reason: String,
+    pub reason: Reason,
     /// Human-readable cause.
     pub message: String,
     /// Whether another attempt would have the same result.
@@ -57,7 +57,7 @@ pub struct SendFailure {
 }
 
 impl SendFailure {
-    fn new(reason: &str, message: impl Into<String>) -> Self {
+    fn new(reason: impl Into<Reason>, message: impl Into<String>) -> Self {
         Self { reason: reason.into(), message: message.into(), is_rejected: false }
     }
 }
@@ -85,7 +85,7 @@ pub async fn send(ctx: &RunContext, run: &SoakRun, plan: Option<&Plan>, notifica
     let failure = match attempt {
         Ok(Ok(())) => return TaskResult::Reported(TaskOutput::NotificationSettled(notification.id.clone())),
         Ok(Err(failure)) => failure,
-        Err(_) => SendFailure::new(reason::TIMEOUT, format!("no response within {} s", SEND_TIMEOUT.as_secs())),
+        Err(_) => SendFailure::new(Reason::Timeout, format!("no response within {} s", SEND_TIMEOUT.as_secs())),
     };
     let SendFailure { message, is_rejected, .. } = failure;
     warn!(notification = notification.id, error = message, "failed to send a notification");
@@ -105,7 +105,7 @@ pub async fn check(ctx: &RunContext, run: &SoakRun) -> Result<(), SendFailure> {
     let request = create_request(ctx, run, spec, "application/json", &Value::Null).await?;
     request.check_host(&ctx.step_settings.networks).map_err(|failure| {
         SendFailure::new(
-            failure.reason,
+            &failure.reason,
             format!("spec.notifications: the url in Secret {}: {failure}", spec.secret_name),
         )
     })
@@ -131,12 +131,12 @@ async fn try_send(
             let scope = scope(run, plan).with("notification", variable);
             let body = render_json(template, &scope).map_err(|error| SendFailure {
                 is_rejected: true,
-                ..SendFailure::new(reason::INVALID_EXPRESSION, format!("spec.notifications.body: {error}"))
+                ..SendFailure::new(Reason::InvalidExpression, format!("spec.notifications.body: {error}"))
             })?;
             ("application/json", body)
         }
     };
-    memory::reserve_for_request(&body).map_err(|error| SendFailure::new(reason::OUT_OF_MEMORY, error.to_string()))?;
+    memory::reserve_for_request(&body).map_err(|error| SendFailure::new(Reason::OutOfMemory, error.to_string()))?;
     let request = create_request(ctx, run, spec, content_type, &body).await?;
     let response = request::send(&request, &ctx.step_settings.networks).await?;
     let status = response["status"].as_u64().unwrap_or_default();
@@ -150,7 +150,7 @@ async fn try_send(
         redaction::load(ctx, run).await.redact(format!("the server responded with status {status}{hint}{answer}"));
     Err(SendFailure {
         is_rejected: REJECTED.contains(&status),
-        ..SendFailure::new(reason::UNEXPECTED_RESPONSE, message)
+        ..SendFailure::new(Reason::UnexpectedResponse, message)
     })
 }
 
@@ -164,7 +164,7 @@ async fn create_request(
 ) -> Result<Request, SendFailure> {
     let name = &spec.secret_name;
     let invalid = |problem: String| {
-        SendFailure::new(reason::SECRET_INVALID, format!("spec.notifications.secretName: Secret {name}: {problem}"))
+        SendFailure::new(Reason::SecretInvalid, format!("spec.notifications.secretName: Secret {name}: {problem}"))
     };
     let secret = stores::read_secret(ctx.controller.clusters.operator_cluster(), &run_identity(run), name).await;
     let secret = secret.map_err(|failure| {

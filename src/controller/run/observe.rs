@@ -11,11 +11,7 @@ use super::{
 };
 use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::steps::{self, RunIdentity, StepContext};
-use soak_api::{
-    SoakRun,
-    checkpoint::RunState,
-    names::{FINALIZER, reason},
-};
+use soak_api::{Reason, SoakRun, checkpoint::RunState, names::FINALIZER};
 use soak_expr::Scope;
 use soak_limits::clock;
 use soak_net::cluster::{OPERATOR_CLUSTER, connections::RunClusters};
@@ -93,7 +89,7 @@ fn observe_clusters(
             // The operator's cluster is always reachable, because the operator can't observe anything without it.
             None => ClusterObservation {
                 reachable: true,
-                reason: reason::REACHABLE.into(),
+                reason: Reason::Reachable,
                 version: Some(ctx.kubernetes_version.lock().clone()),
                 cluster_id: OPERATOR_CLUSTER.into(),
                 ..ClusterObservation::default()
@@ -112,7 +108,7 @@ fn observe_clusters(
                     && match cluster {
                         Some(cluster) => !cluster.pods.is_synced(),
                         // The Secret was deleted with the run, so only earlier connections can show pods.
-                        None if deleting && health.reason == reason::SECRET_NOT_FOUND => {
+                        None if deleting && health.reason == Reason::SecretNotFound => {
                             clusters.previous_clusters.values().any(|cluster| !cluster.pods.is_synced())
                         }
                         None => true,

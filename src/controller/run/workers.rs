@@ -11,9 +11,8 @@ use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::steps::{Assignment, Supervisor, WorkerHandle, worker_manifest};
 use soak_analysis::load::{End, Tick};
 use soak_api::{
-    RunState, SoakRun,
+    Reason, RunState, SoakRun,
     checkpoint::{Failure, LoadStatus, Slot},
-    names::reason,
 };
 use soak_limits::{fair, memory::CacheMemory};
 use soak_plan::{Plan, WorkerObservation, WorkerState, run::names::worker_name};
@@ -105,7 +104,7 @@ async fn follow(ctx: Arc<RunContext>, plan: Arc<Plan>, run: Arc<SoakRun>, number
     };
     let mut memory = CacheMemory::for_namespace(&supervisor.run.namespace);
     if let Err(error) = memory.resize(WorkerHandle::MEMORY) {
-        return end(Failure { reason: reason::OUT_OF_MEMORY.into(), message: error.to_string(), ..Failure::default() });
+        return end(Failure { reason: Reason::OutOfMemory, message: error.to_string(), ..Failure::default() });
     }
     // A pod that has reported before is never created again, because its ticks would start with the same numbers.
     if worker.last_tick == 0 && worker.stop_requested_at.is_none() {

@@ -11,8 +11,8 @@ use serde_json::json;
 use super::{ScheduleReconciler, cache::Task};
 use crate::controller::driver::{ReconcileError, machine};
 use soak_api::{
-    SoakRun, SoakTemplate,
-    names::{GROUP, reason},
+    Reason, SoakRun, SoakTemplate,
+    names::GROUP,
     spec::{fields::check_run, soakschedule::ConcurrencyPolicy},
 };
 use soak_engine::schedule::{Problem, ScheduleEffect};
@@ -87,7 +87,7 @@ impl ScheduleReconciler<'_> {
     fn run_client(&self, name: &str) -> Result<ObjectClient, Problem> {
         let cluster = self.ctx.controller.clusters.operator_cluster();
         let client = cluster.clients.client(&self.account()).map_err(|error| Problem {
-            reason: reason::INVALID_SPEC.into(),
+            reason: Reason::InvalidSpec,
             message: format!("spec.serviceAccountName: {error}"),
         })?;
         let resource = ApiResource::erase::<SoakRun>(&());
@@ -101,7 +101,7 @@ impl ScheduleReconciler<'_> {
     async fn validate_template(&self) -> Result<(), Problem> {
         // The API server would also reject an unknown field, but doesn't name the accepted fields.
         check_run(&self.schedule.spec.run_template.spec, "spec.runTemplate.spec")
-            .map_err(|error| Problem { reason: reason::INVALID_SPEC.into(), message: error.to_string() })?;
+            .map_err(|error| Problem { reason: Reason::InvalidSpec, message: error.to_string() })?;
         let now = clock::now();
         let name = self.schedule.run_name(now);
         let manifest = self.schedule.run(&name, Some(now));
@@ -133,10 +133,9 @@ impl ScheduleReconciler<'_> {
         .await
         {
             Ok(None) => Ok(()),
-            Ok(Some(missing)) => Err(Problem {
-                reason: reason::PERMISSION_DENIED.into(),
-                message: format!("{missing}; grant it with a Role"),
-            }),
+            Ok(Some(missing)) => {
+                Err(Problem { reason: Reason::PermissionDenied, message: format!("{missing}; grant it with a Role") })
+            }
             Err(failure) => Err(api_problem(&failure)),
         }
     }
@@ -145,7 +144,7 @@ impl ScheduleReconciler<'_> {
     /// parameters.
     async fn check_plan(&self, name: &str, mut manifest: serde_json::Value) -> Result<(), Problem> {
         let invalid_template = |error: PlanError| Problem {
-            reason: reason::INVALID_SPEC.into(),
+            reason: Reason::InvalidSpec,
             message: format!("spec.runTemplate is invalid: {error}"),
         };
         let parse_error = |error: serde_json::Error| invalid_template(PlanError::new("spec", error.to_string()));
@@ -158,7 +157,7 @@ impl ScheduleReconciler<'_> {
                     Api::namespaced(self.ctx.controller.client.clone(), &account.namespace);
                 let found = templates.get_opt(&reference.name).await.map_err(|error| api_problem(&error.into()))?;
                 let found = found.ok_or_else(|| Problem {
-                    reason: reason::NOT_FOUND.into(),
+                    reason: Reason::NotFound,
                     message: format!(
                         "SoakTemplate {} does not exist in namespace {}",
                         reference.name, account.namespace
@@ -190,7 +189,7 @@ impl ScheduleReconciler<'_> {
             Err(failure) if failure.class == Class::AlreadyExists => self.fetch_run(name).await?,
             Err(failure) => return Ok(Err(api_problem(&failure))),
         };
-        let problem = |reason: &str, message| Ok(Err(Problem { reason: reason.into(), message }));
+        let problem = |reason: Reason, message| Ok(Err(Problem { reason, message }));
         let Some(created) = created else {
             let message = format!("run {name} was deleted by another client; retrying");
             return problem(Class::Transient.reason(), message);
@@ -236,9 +235,9 @@ impl ScheduleReconciler<'_> {
 fn api_problem(failure: &ApiFailure) -> Problem {
     match failure.class {
         Class::Invalid => Problem {
-            reason: reason::INVALID_SPEC.into(),
+            reason: Reason::InvalidSpec,
             message: format!("the API server rejected spec.runTemplate: {}", failure.message),
         },
-        class => Problem { reason: class.reason().into(), message: failure.message.clone() },
+        class => Problem { reason: class.reason(), message: failure.message.clone() },
     }
 }

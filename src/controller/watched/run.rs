@@ -82,7 +82,11 @@ impl ScheduledRun {
         Self {
             scheduled_at: metadata.annotations.scheduled_at.as_ref().and_then(|at| at.parse().ok()),
             finished_at: status.finished_at.as_str().and_then(|at| at.parse().ok()),
-            history: History::of(phase, status.reason.as_str().unwrap_or_default(), status.joins_baseline == true),
+            history: History::of(
+                phase,
+                &status.reason.as_str().unwrap_or_default().into(),
+                status.joins_baseline == true,
+            ),
             aborting: spec.abort == true,
             awaits_rerun: phase.is_final() && requested != current,
         }

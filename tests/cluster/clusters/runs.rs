@@ -20,7 +20,7 @@ use crate::{
         is_running, operator_image, phase, script, wait_for,
     },
 };
-use soak_api::{checkpoint::RunPhase, names::reason};
+use soak_api::checkpoint::RunPhase;
 
 #[tokio::test]
 async fn steps_act_with_credentials_of_kubeconfig_and_leak_no_token() {
@@ -112,7 +112,7 @@ async fn run_waits_for_valid_credentials() {
             let run = namespace
                 .wait_until("waits", "reported the expected problem", |run| message(run).contains(expected))
                 .await;
-            assert_eq!(run.status.unwrap().reason, reason::CLUSTER_UNREACHABLE);
+            assert_eq!(run.status.unwrap().reason, "ClusterUnreachable");
         }
     };
     wait_for_message("hub-b does not exist").await;

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{Web, message, until_aborted, with_step};
 use crate::support::{browser, plugin, wait_for};
-use soak_api::{SoakRun, checkpoint::RunPhase, names::reason};
+use soak_api::{SoakRun, checkpoint::RunPhase};
 
 fn cycles(run: &SoakRun) -> u32 {
     run.status.as_ref().map_or(0, |status| status.cycles.completed)
@@ -99,7 +99,7 @@ async fn wrong_url_fails_before_first_cycle() {
     }
     for (name, _, cause) in cases {
         let (run, _) = web.finished(name, RunPhase::Failed).await;
-        assert_eq!((run.status.as_ref().unwrap().reason.as_str(), cycles(&run)), (reason::LOAD_FAILED, 0));
+        assert_eq!((run.status.as_ref().unwrap().reason.as_str(), cycles(&run)), ("LoadFailed", 0));
         assert!(message(&run).contains(cause), "{}", message(&run));
     }
     web.namespace.delete().await;

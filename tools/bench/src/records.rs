@@ -105,7 +105,7 @@ fn step(name: &str, kind: &str, noise: &mut Noise, outputs: usize) -> StepRecord
         finished_at: None,
         seconds: Some(1.0),
         pending_seconds: None,
-        reason: String::new(),
+        reason: soak_api::Reason::None,
         message: String::new(),
         transient: None,
         class: None,

@@ -7,7 +7,8 @@ use regex::Regex;
 use serde_json::Value;
 
 use soak_api::{
-    names::{condition_type, event, reason},
+    Reason,
+    names::{condition_type, event},
     spec::{fault::Fault, step::Action},
 };
 use soak_operator::{process::Options, telemetry::Metrics};
@@ -79,6 +80,10 @@ fn reasons() -> Page {
         rows.sort();
         rows
     };
+    let with_fix = |[name, meaning]: [String; 2]| {
+        let fix = Reason::from(name.trim_matches('`')).fix().unwrap_or_default();
+        [name, meaning, fix.to_owned()]
+    };
     let introduction = "To see the conditions and events of an object, use `kubectl describe`. Scripts can rely on \
         reasons, which change only with the API version. Messages can change at any time.";
     Page::new("reasons.md", "Conditions, events and reasons", introduction)
@@ -95,7 +100,7 @@ fn reasons() -> Page {
             "These reasons appear in conditions, in `status.reason`, and in failures of steps. If Kubernetes gives a reason for a failed pod or \
              Job that is not in this list, the step has that reason.",
         )
-        .table(["Reason", "Meaning"], rows(reason::ALL))
+        .table(["Reason", "Meaning", "Fix"], rows(Reason::ALL).into_iter().map(with_fix))
 }
 
 fn metrics() -> Page {

@@ -12,8 +12,7 @@ use serde_json::{Value, json};
 
 use super::{InjectionError, revert::helper::HelperSettings};
 use soak_api::{
-    limits,
-    names::reason,
+    Reason, limits,
     status::injection::{JournalEntry, MAX_TARGETS, ObjectRef, RevertAction},
 };
 use soak_limits::clock;
@@ -101,13 +100,13 @@ impl InjectionLimits {
         if selected > self.max_targets.min(MAX_TARGETS) {
             let limit = self.max_targets.min(MAX_TARGETS);
             return Err(InjectionError::permanent(
-                reason::DENIED_BY_POLICY,
+                Reason::DeniedByPolicy,
                 format!("the fault would affect {selected} objects, but the limit is {limit}; lower count or percent"),
             ));
         }
         if candidates > 1 && selected * 100 > self.max_percent * candidates {
             return Err(InjectionError::permanent(
-                reason::DENIED_BY_POLICY,
+                Reason::DeniedByPolicy,
                 format!(
                     "the fault would affect {selected} of {candidates} objects, but the limit is {} percent; lower count or percent",
                     self.max_percent
@@ -121,13 +120,13 @@ impl InjectionLimits {
     pub(crate) fn check_size(journal: &[JournalEntry]) -> Result<(), InjectionError> {
         if journal.len() > MAX_TARGETS {
             return Err(InjectionError::permanent(
-                reason::DENIED_BY_POLICY,
+                Reason::DeniedByPolicy,
                 format!("the fault would change {} objects, but the limit is {MAX_TARGETS}", journal.len()),
             ));
         }
         if journal.iter().any(|entry| entry.target.uid.len() > MAX_UID) {
             return Err(InjectionError::permanent(
-                reason::INVALID,
+                Reason::Invalid,
                 format!("the UID of a target must have at most {MAX_UID} bytes"),
             ));
         }
@@ -142,13 +141,13 @@ impl InjectionLimits {
         // The status has to remain readable, or the fault would never be reverted.
         if bytes > MAX_JOURNAL_BYTES || memory > limits::MAX_TREE / 2 {
             return Err(InjectionError::permanent(
-                reason::DENIED_BY_POLICY,
+                Reason::DeniedByPolicy,
                 format!("the journal is too large ({bytes} bytes); select fewer objects or smaller fields"),
             ));
         }
         if depth(&json!(journal)) > MAX_JOURNAL_DEPTH {
             return Err(InjectionError::permanent(
-                reason::DENIED_BY_POLICY,
+                Reason::DeniedByPolicy,
                 format!("the journal would have more than {MAX_JOURNAL_DEPTH} levels; select fields with less nesting"),
             ));
         }
@@ -246,13 +245,13 @@ impl FaultContext<'_> {
                 return Ok(());
             }
             return Err(InjectionError::permanent(
-                reason::DENIED_BY_POLICY,
+                Reason::DeniedByPolicy,
                 "injections can't affect cluster-scoped objects; the administrator can allow this with --injection-allow-cluster-scoped",
             ));
         }
         if limits.protected_namespaces.contains(namespace) {
             return Err(InjectionError::permanent(
-                reason::DENIED_BY_POLICY,
+                Reason::DeniedByPolicy,
                 format!("namespace {namespace} is protected"),
             ));
         }
@@ -262,7 +261,7 @@ impl FaultContext<'_> {
             return Ok(());
         }
         Err(InjectionError::permanent(
-            reason::DENIED_BY_POLICY,
+            Reason::DeniedByPolicy,
             format!("namespace {namespace} does not allow injections; it must exist and have the label {key}={value}"),
         ))
     }

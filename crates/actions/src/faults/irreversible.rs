@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::{InjectionError, revert::rollback::partition};
 use soak_api::{
-    names::reason,
+    Reason,
     status::injection::{FieldChange, JournalEntry, RevertAction},
 };
 use soak_plan::patch::fields::is_unchanged;
@@ -46,7 +46,7 @@ pub(super) fn check(journal: &[JournalEntry], targets: &[DynamicObject]) -> Resu
                 "waiting for the rollout of {}, because the revert would restore only its new pods",
                 target.title()
             );
-            return Err(InjectionError::Temporary { reason: reason::IRREVERSIBLE.into(), message });
+            return Err(InjectionError::Temporary { reason: Reason::Irreversible, message });
         }
     }
     Ok(())
@@ -88,7 +88,7 @@ fn loses_old_pods(kind: (&str, &str), workload: &Value, revert: &RevertAction) -
 }
 
 /// Reason and message of a rejected fault.
-type Rejection = (&'static str, String);
+type Rejection = (Reason, String);
 
 /// Returns why an object with this API version and kind can't be deleted and restored.
 fn check_restore(kind: (&str, &str), spec: &Value) -> Option<Rejection> {
@@ -97,7 +97,7 @@ fn check_restore(kind: (&str, &str), spec: &Value) -> Option<Rejection> {
         ("v1", "Secret") => {
             let problem =
                 "the data of a Secret must not be stored in the injection's status; delete it without restore";
-            return Some((reason::DENIED_BY_POLICY, problem.into()));
+            return Some((Reason::DeniedByPolicy, problem.into()));
         }
         (_, "CustomResourceDefinition" | "Namespace" | "PersistentVolume" | "PersistentVolumeClaim") => {
             "its content can't be restored; to delete it anyway, unset restore"
@@ -109,7 +109,7 @@ fn check_restore(kind: (&str, &str), spec: &Value) -> Option<Rejection> {
         }
         _ => return check_claims(spec, "whenDeleted", &[]),
     };
-    Some((reason::IRREVERSIBLE, problem.into()))
+    Some((Reason::Irreversible, problem.into()))
 }
 
 /// Returns why these fields of an object with this API version and kind can't be changed and reverted.
@@ -124,60 +124,60 @@ fn check_patch(kind: (&str, &str), object: &Value, fields: &[FieldChange]) -> Op
         let problem = format!(
             "{path} can't be reverted, because the API server would reject its previous value; leave it out of the patch"
         );
-        return Some((reason::IRREVERSIBLE, problem));
+        return Some((Reason::Irreversible, problem));
     }
     let (reason, problem) = match kind {
         ("v1", "Secret") if fields.iter().any(contains_data) => (
-            reason::DENIED_BY_POLICY,
+            Reason::DeniedByPolicy,
             "the data of a Secret must not be stored in the injection's status; only its labels and annotations can be patched",
         ),
         ("v1", "ConfigMap") if fields.iter().any(|field| field.path == "/immutable") => {
-            (reason::DENIED_BY_POLICY, "an immutable ConfigMap can't be reverted; leave immutable out of the patch")
+            (Reason::DeniedByPolicy, "an immutable ConfigMap can't be reverted; leave immutable out of the patch")
         }
         ("v1", "Service") if has_manual_endpoints(spec) && find_change("/spec/selector").is_some() => {
-            (reason::IRREVERSIBLE, MANUAL_ENDPOINTS)
+            (Reason::Irreversible, MANUAL_ENDPOINTS)
         }
         ("batch/v1", "Job") if find_change("/spec/activeDeadlineSeconds").is_some() => (
-            reason::IRREVERSIBLE,
+            Reason::Irreversible,
             "a Job that exceeds its activeDeadlineSeconds fails permanently; patch spec.suspend instead",
         ),
         ("v1", "Pod") if spec["restartPolicy"] == "Never" && fields.iter().any(changes_image) => (
-            reason::IRREVERSIBLE,
+            Reason::Irreversible,
             "a new image stops the container, and with restartPolicy Never it doesn't start again; use podKill instead",
         ),
         ("batch/v1", "Job") if find_change("/spec/backoffLimit").is_some() => (
-            reason::IRREVERSIBLE,
+            Reason::Irreversible,
             "a Job that exceeds its backoffLimit fails permanently; leave that field out of the patch",
         ),
         ("batch/v1", "Job") if find_change("/spec/completions").is_some() => (
-            reason::IRREVERSIBLE,
+            Reason::Irreversible,
             "a Job that reaches its completions finishes permanently; leave that field out of the patch",
         ),
         ("apps/v1", "Deployment") if spec["paused"] == true && find_change("/spec/template").is_some() => {
-            (reason::INVALID, "a paused Deployment doesn't roll out its template; resume it first")
+            (Reason::Invalid, "a paused Deployment doesn't roll out its template; resume it first")
         }
         ("apps/v1", "Deployment")
             if spec["paused"] == true && count_old_pods(object) > 0 && find_change("/spec/replicas").is_some() =>
         {
             (
-                reason::IRREVERSIBLE,
+                Reason::Irreversible,
                 "the Deployment is paused during a rollout, so the revert could create pods of another version; resume it first",
             )
         }
         ("apps/v1", "Deployment") if find_change("/spec/paused").and(find_change("/spec/template")).is_some() => {
-            (reason::INVALID, "a paused Deployment doesn't roll out its template; leave spec.paused out of the patch")
+            (Reason::Invalid, "a paused Deployment doesn't roll out its template; leave spec.paused out of the patch")
         }
         ("apps/v1", "StatefulSet")
             if partition(object) > Some(0)
                 && find_change("/spec/updateStrategy").and(find_change("/spec/template")).is_some() =>
         {
             (
-                reason::IRREVERSIBLE,
+                Reason::Irreversible,
                 "pods below the restored partition would keep the fault; leave spec.updateStrategy out of the patch",
             )
         }
         ("batch/v1", "Job") if find_change("/spec/ttlSecondsAfterFinished").is_some() => (
-            reason::IRREVERSIBLE,
+            Reason::Irreversible,
             "Kubernetes deletes a Job after ttlSecondsAfterFinished; leave that field out of the patch",
         ),
         // The revert of a scale-up is a scale-down, which also deletes claims that existed before the fault.
@@ -197,7 +197,7 @@ fn check_claims(spec: &Value, policy: &str, fields: &[FieldChange]) -> Option<Re
         let problem = format!(
             "the fault would delete its volume claims; set persistentVolumeClaimRetentionPolicy.{policy} to Retain"
         );
-        (reason::IRREVERSIBLE, problem)
+        (Reason::Irreversible, problem)
     })
 }
 

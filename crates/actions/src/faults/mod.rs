@@ -19,8 +19,7 @@ use kube::{Client, Resource, api::DynamicObject, core::Selector};
 
 use context::TOO_SLOW;
 use soak_api::{
-    each_fault,
-    names::reason,
+    Reason, each_fault,
     spec::selector,
     status::injection::{EntryState, JournalEntry, ObjectRef, RevertAction},
 };
@@ -43,7 +42,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 /// Returns the selector in a field of the spec in the form that lists use.
 fn parse_selector(field: &str, selector: &LabelSelector) -> Result<Selector, InjectionError> {
     selector::parse(selector)
-        .map_err(|problem| InjectionError::permanent(reason::INVALID_SPEC, format!("{field}: {problem}")))
+        .map_err(|problem| InjectionError::permanent(Reason::InvalidSpec, format!("{field}: {problem}")))
 }
 
 /// Reason why a fault can't be injected.
@@ -52,7 +51,7 @@ pub(crate) enum InjectionError {
     /// Retrying does not help.
     Permanent {
         /// Machine-readable reason in CamelCase.
-        reason: String,
+        reason: Reason,
         /// Problem and how to fix it.
         message: String,
     },
@@ -61,20 +60,20 @@ pub(crate) enum InjectionError {
     /// The injection can succeed later.
     Temporary {
         /// Machine-readable reason in CamelCase.
-        reason: String,
+        reason: Reason,
         message: String,
     },
 }
 
 impl InjectionError {
-    pub(crate) fn permanent(reason: &str, message: impl Into<String>) -> Self {
+    pub(crate) fn permanent(reason: impl Into<Reason>, message: impl Into<String>) -> Self {
         Self::Permanent { reason: reason.into(), message: message.into() }
     }
 }
 
 impl From<ApiFailure> for InjectionError {
     fn from(failure: ApiFailure) -> Self {
-        let reason = failure.class.reason().to_owned();
+        let reason = failure.class.reason();
         // GitOps tools apply permissions and service accounts in any order, so they may still be created.
         let may_be_temporary =
             matches!(failure.class, Class::Forbidden | Class::ImpersonationDenied | Class::AccountMissing);
@@ -109,7 +108,7 @@ pub(crate) trait FaultKind {
     /// Injects a fault that can't be reverted ([`RevertAction::Nothing`]).
     async fn inject_once(&self, _ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
         EntryObservation::NotInjected {
-            reason: reason::INFRASTRUCTURE_ERROR.into(),
+            reason: Reason::InfrastructureError,
             message: format!(
                 "this kind of fault has no irreversible changes, but {} has no revert action",
                 entry.target.title()
@@ -127,7 +126,7 @@ soak_api::fault_kinds!([list_permissions]());
 /// Selects the targets and returns their journal entries. Changes nothing.
 pub async fn find_targets(ctx: &FaultContext<'_>) -> TargetSearch {
     let Some(plan) = ctx.plan else {
-        return InjectionError::permanent(reason::INVALID_SPEC, "the spec is invalid").into();
+        return InjectionError::permanent(Reason::InvalidSpec, "the spec is invalid").into();
     };
     let (targets, candidates) = match &plan.target {
         None => (Vec::new(), None),
@@ -232,7 +231,7 @@ fn version_not_served(target: &ObjectRef) -> ApiFailure {
 }
 
 fn not_started(message: impl Into<String>) -> EntryObservation {
-    EntryObservation::NotInjected { reason: reason::INFRASTRUCTURE_ERROR.into(), message: message.into() }
+    EntryObservation::NotInjected { reason: Reason::InfrastructureError, message: message.into() }
 }
 
 /// Returns the observation that the fault is active now.
@@ -254,7 +253,7 @@ pub(crate) fn injection_failure(failure: &ApiFailure) -> EntryObservation {
     if failure.class.is_transient() || failure.ambiguous {
         EntryObservation::Retrying { message: failure.message.clone() }
     } else {
-        EntryObservation::NotInjected { reason: failure.class.reason().into(), message: failure.message.clone() }
+        EntryObservation::NotInjected { reason: failure.class.reason(), message: failure.message.clone() }
     }
 }
 
@@ -294,7 +293,7 @@ async fn require_permissions(
 ) -> Result<(), InjectionError> {
     missing_permissions(client, permissions).await?.first().map_or(Ok(()), |missing| {
         Err(InjectionError::Temporary {
-            reason: reason::PERMISSION_DENIED.into(),
+            reason: Reason::PermissionDenied,
             message: format!("service account {} cannot {missing}{purpose}", ctx.injection.account()),
         })
     })
@@ -405,7 +404,7 @@ mod tests {
     }
 
     fn is_rejected(search: &TargetSearch) -> bool {
-        matches!(search, TargetSearch::Rejected { reason, .. } if reason == reason::DENIED_BY_POLICY)
+        matches!(search, TargetSearch::Rejected { reason, .. } if reason == "DeniedByPolicy")
     }
 
     /// An injection with several targets would otherwise not say which of them rejects the patch.

@@ -6,12 +6,7 @@ use kube::{
 };
 
 use super::{FaultContext, InjectionError, recovery::probe};
-use soak_api::{
-    limits,
-    names::{label, reason},
-    spec::fault::Fault,
-    status::injection::ObjectRef,
-};
+use soak_api::{Reason, limits, names::label, spec::fault::Fault, status::injection::ObjectRef};
 use soak_expr::Scope;
 use soak_limits::memory::{self, OutOfMemory};
 use soak_net::cluster::{
@@ -42,7 +37,7 @@ pub(super) async fn select_targets(
     let namespace = plan.namespace.as_deref().unwrap_or(&ctx.injection.namespace);
     if !is_path_segment(namespace) {
         return Err(InjectionError::permanent(
-            reason::INVALID,
+            Reason::Invalid,
             format!("spec.target.namespace: `{namespace}` is not a valid name"),
         ));
     }
@@ -50,7 +45,7 @@ pub(super) async fn select_targets(
     let kind = match ctx.cluster.kinds.get(&client, &group_version_kind(&plan.api_version, &plan.kind)).await {
         Ok(kind) => kind,
         Err(failure) if failure.class == Class::NotFound => {
-            return Err(InjectionError::permanent(reason::NOT_FOUND, format!("spec.target: {}", failure.message)));
+            return Err(InjectionError::permanent(Reason::NotFound, format!("spec.target: {}", failure.message)));
         }
         Err(failure) => return Err(failure.into()),
     };
@@ -61,7 +56,7 @@ pub(super) async fn select_targets(
     match &plan.name {
         Some(name) if !is_path_segment(name) => {
             return Err(InjectionError::permanent(
-                reason::INVALID,
+                Reason::Invalid,
                 format!("spec.target.name: `{name}` is not a valid name"),
             ));
         }
@@ -83,7 +78,7 @@ pub(super) async fn select_targets(
     }
     if let (false, Some(message)) = (matching.has_response, matching.probe_error) {
         return Err(InjectionError::Temporary {
-            reason: reason::PROBE_FAILED.into(),
+            reason: Reason::ProbeFailed,
             message: format!("no object responds: {message}"),
         });
     }
@@ -176,7 +171,7 @@ async fn read_objects(
         let found = api.get_opt(&name).await.map_err(ApiFailure::from)?;
         let Some(mut object) = found.filter(|object| object.meta().deletion_timestamp.is_none()) else {
             let message = format!("{} {name} was deleted while the targets were selected", plan.kind);
-            return Err(InjectionError::Temporary { reason: reason::CONFLICT.into(), message });
+            return Err(InjectionError::Temporary { reason: Reason::Conflict, message });
         };
         let managed_fields = object.metadata.managed_fields.take().filter(|_| keeps_managers);
         normalize(&mut object, plan);
@@ -184,10 +179,10 @@ async fn read_objects(
         bytes += serde_json::to_vec(&object).map_or(0, |text| limits::tree_bytes(&text));
         if bytes > 2 * limits::MAX_TREE {
             let message = format!("{} objects of this size are too large together: lower count or percent", plan.kind);
-            return Err(InjectionError::permanent(reason::DENIED_BY_POLICY, message));
+            return Err(InjectionError::permanent(Reason::DeniedByPolicy, message));
         }
         let waiting = |error: OutOfMemory| InjectionError::Temporary {
-            reason: reason::INFRASTRUCTURE_ERROR.into(),
+            reason: Reason::InfrastructureError,
             message: error.to_string(),
         };
         memory::reserve(bytes).await.map_err(waiting)?;

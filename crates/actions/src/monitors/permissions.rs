@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{fetch::render, usage};
 use soak_api::{
-    names::reason,
+    Reason,
     spec::{
         monitor::{HttpMonitor, PodHealthMonitor, PodUsageMonitor, ResourceMonitor},
         step::proxy_verb,
@@ -50,7 +50,7 @@ pub async fn validate(plan: &Plan, account: &Account, scope: &Scope, clusters: &
                 }),
                 Err(failure) if failure.class == Class::Invalid => {
                     let message = format!("{field}: {}", failure.message);
-                    return Validation::Invalid { reason: reason::INVALID_SPEC.into(), message };
+                    return Validation::Invalid { reason: Reason::InvalidSpec, message };
                 }
                 Err(failure) => return retry_later(failure.class.reason(), format!("{field}: {}", failure.message)),
             }
@@ -60,7 +60,7 @@ pub async fn validate(plan: &Plan, account: &Account, scope: &Scope, clusters: &
         }
         match describe_missing_permissions(cluster, cluster_name, account, &permissions).await {
             Ok(None) => {}
-            Ok(Some(message)) => return retry_later(reason::PERMISSION_DENIED, message),
+            Ok(Some(message)) => return retry_later(Reason::PermissionDenied, message),
             Err(failure) => return retry_later(failure.class.reason(), failure.message),
         }
     }
@@ -108,6 +108,6 @@ async fn required_permissions(
     Ok(permissions)
 }
 
-fn retry_later(reason: &str, message: String) -> Validation {
+fn retry_later(reason: impl Into<Reason>, message: String) -> Validation {
     Validation::NotYet { reason: reason.into(), message }
 }

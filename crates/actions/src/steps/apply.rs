@@ -17,7 +17,8 @@ use super::{
     },
 };
 use soak_api::{
-    names::{label, reason},
+    Reason,
+    names::label,
     spec::step::{ApplyStep, DeleteAfter, ResourceRef},
 };
 use soak_net::cluster::{
@@ -42,7 +43,7 @@ pub(super) async fn prepare(
         |path: &str| manifest.pointer(path).and_then(Value::as_str).filter(|text| !text.is_empty()).map(str::to_owned);
     let missing = |field: &str| {
         ObjectError::Invalid(StepResult::failed(
-            reason::INVALID,
+            Reason::Invalid,
             format!("{}: the manifest has no {field}", ctx.step.field),
         ))
     };
@@ -168,7 +169,7 @@ async fn handle_failure(target: &ObjectClient, failure: &ApiFailure) -> StartedS
     if failure.class == Class::Conflict && failure.message.contains("Apply failed with") {
         let hint = "remove these fields, or set force to overwrite them";
         let message = format!("{}: {}; {hint}", target.display_name(), failure.message);
-        return StartedStep::finished(StepResult::failed(reason::APPLY_CONFLICT, message));
+        return StartedStep::finished(StepResult::failed(Reason::ApplyConflict, message));
     }
     retry_or_fail(failure).await
 }

@@ -10,7 +10,8 @@ use kube::Client;
 use serde_json::{Value, json};
 
 use soak_api::{
-    names::{GROUP, VERSION, label, reason},
+    Reason,
+    names::{GROUP, VERSION, label},
     spec::cluster::SecretKeyRef,
 };
 use soak_expr::{Scope, render_json};
@@ -118,14 +119,14 @@ impl StepContext<'_> {
     /// Evaluates the expressions in a JSON value.
     pub(super) fn render(&self, value: &Value) -> Result<Value, StepResult> {
         render_json(value, self.scope)
-            .map_err(|error| StepResult::failed(reason::INVALID_EXPRESSION, format!("{}: {error}", self.step.field)))
+            .map_err(|error| StepResult::failed(Reason::InvalidExpression, format!("{}: {error}", self.step.field)))
             .and_then(|value| self.reserve_memory(value))
     }
 
     /// Counts a document towards the memory of the namespace until the current task ends.
     pub(super) fn reserve_memory(&self, document: Value) -> Result<Value, StepResult> {
         memory::reserve_for_request(&document)
-            .map_err(|error| StepResult::transient(reason::OUT_OF_MEMORY, format!("{}: {error}", self.step.field)))?;
+            .map_err(|error| StepResult::transient(Reason::OutOfMemory, format!("{}: {error}", self.step.field)))?;
         Ok(document)
     }
 
@@ -267,7 +268,7 @@ pub(super) fn failed_request(failure: &ApiFailure) -> StepResult {
 /// Returns the state of an attempt whose request was rejected. The engine repeats a request that the server can accept later.
 pub(super) fn rejected(failure: &ApiFailure) -> StartedStep {
     if failure.class.is_temporary_rejection() {
-        let (reason, message) = (failure.class.reason().to_owned(), failure.message.clone());
+        let (reason, message) = (failure.class.reason(), failure.message.clone());
         return StartedStep::without_handle(StepObservation::Rejected { reason, message });
     }
     StartedStep::finished(failed_request(failure))

@@ -11,7 +11,7 @@ use super::{
     preflight::permissions::ObjectAccess,
 };
 use soak_api::{
-    names::reason,
+    Reason,
     spec::step::{DeleteStep, ResourceRef},
 };
 use soak_limits::clock;
@@ -54,7 +54,7 @@ async fn finish_without_kind(ctx: &StepContext<'_>, reference: &ResourceRef, mis
         match discover_any_version(&client, &gvk).await {
             // The kind may be misspelled, so the record must show that nothing was deleted.
             Ok(None) if may_be_custom(&gvk) => {
-                let cause = (reason::NOT_FOUND.to_owned(), format!("kind {kind} does not exist in {}", gvk.group));
+                let cause = (Reason::NotFound, format!("kind {kind} does not exist in {}", gvk.group));
                 return StartedStep::finished(StepResult { skipped: Some(Box::new(cause)), ..StepResult::succeeded() });
             }
             Err(failure) => return retry_or_fail(&failure).await,
@@ -78,7 +78,7 @@ impl StepKind for DeleteStep {
             Ok(Some(object)) if is_first_request || !is_replacement(ctx, &object) => object,
             Ok(None) if !self.ignore_not_found => {
                 return StartedStep::finished(StepResult::failed(
-                    reason::NOT_FOUND,
+                    Reason::NotFound,
                     format!("{} does not exist", target.display_name()),
                 ));
             }

@@ -12,7 +12,7 @@ use super::{
     preflight::permissions::ObjectAccess,
 };
 use soak_api::{
-    names::reason,
+    Reason,
     spec::step::{Header, HttpService, HttpStep, ResourceRef, StepSpec, proxy_verb},
 };
 use soak_expr::{Condition, Scope};
@@ -33,7 +33,7 @@ impl StepKind for HttpStep {
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
         let request = match ctx.render(&self.templates()).and_then(|rendered| {
             build_request(rendered, self, &ctx.run.namespace)
-                .map_err(|problem| StepResult::failed(reason::INVALID, format!("{}.http.{problem}", ctx.step.field)))
+                .map_err(|problem| StepResult::failed(Reason::Invalid, format!("{}.http.{problem}", ctx.step.field)))
         }) {
             Ok(request) => request,
             Err(result) => return StartedStep::finished(result),
@@ -63,7 +63,7 @@ impl StepKind for HttpStep {
             && !has_succeeded
             && let Err(message) = ctx.cluster.confirm_service_proxy().await
         {
-            return StartedStep::finished(StepResult::transient(reason::CLUSTER_UNREACHABLE, message));
+            return StartedStep::finished(StepResult::transient(Reason::ClusterUnreachable, message));
         }
         StartedStep::finished(match response {
             Ok(Ok(mut response)) => {
@@ -72,7 +72,7 @@ impl StepKind for HttpStep {
             }
             Ok(Err(RequestFailure { reason, message, transient: true })) => StepResult::transient(reason, message),
             Ok(Err(RequestFailure { reason, message, transient: false })) => StepResult::failed(reason, message),
-            Err(_) => StepResult::failed(reason::TIMEOUT, format!("no complete response within {}", ctx.step.timeout)),
+            Err(_) => StepResult::failed(Reason::Timeout, format!("no complete response within {}", ctx.step.timeout)),
         })
     }
 
@@ -162,9 +162,9 @@ fn check_response(ctx: &StepContext<'_>, response: &Value, scope: &Scope) -> Ste
     let error = error.map_or_else(String::new, |error| format!("; {error}"));
     let message = format!("status {status}: {problem}{error}{body}");
     if status >= 500 || status == 429 {
-        StepResult::transient(reason::UNEXPECTED_RESPONSE, message)
+        StepResult::transient(Reason::UnexpectedResponse, message)
     } else {
-        StepResult::failed(reason::UNEXPECTED_RESPONSE, message)
+        StepResult::failed(Reason::UnexpectedResponse, message)
     }
 }
 
@@ -193,7 +193,9 @@ mod tests {
 
     fn failure(observation: StepObservation) -> (String, String) {
         match observation {
-            StepObservation::Finished(StepResult { failure: Some(failure), .. }) => (failure.reason, failure.message),
+            StepObservation::Finished(StepResult { failure: Some(failure), .. }) => {
+                (failure.reason.to_string(), failure.message)
+            }
             other => panic!("{other:?}"),
         }
     }
@@ -227,7 +229,7 @@ mod tests {
         let service = json!({"name": "shop", "port": 80, "path": "/${'..'}/../secrets"});
         let (observation, requests) = run(json!({"service": service}), json!({})).await;
         let (reason, message) = failure(observation);
-        assert_eq!(reason, reason::INVALID);
+        assert_eq!(reason, "Invalid");
         assert!(message.contains(".http.service.path: must start with /"), "{message}");
         assert!(requests.is_empty(), "{requests:?}");
     }
@@ -237,10 +239,10 @@ mod tests {
         let http = json!({"service": {"name": "shop", "port": 80}});
         let endpoints = json!({"kind": "Status", "apiVersion": "v1", "code": 503, "message": "no endpoints available"});
         let (reason, message) = failure(run(http.clone(), endpoints).await.0);
-        assert_eq!(reason, reason::CONNECTION_FAILED);
+        assert_eq!(reason, "ConnectionFailed");
         assert_eq!(message, "the API server can't reach Service n/shop: no endpoints available");
         let (reason, message) = failure(run(http, json!({"code": 503, "error": "overloaded"})).await.0);
-        assert_eq!(reason, reason::UNEXPECTED_RESPONSE);
+        assert_eq!(reason, "UnexpectedResponse");
         assert!(message.starts_with("status 503: "), "{message}");
     }
 

@@ -16,9 +16,8 @@ use super::{
     resource,
 };
 use soak_api::{
-    FailureInjectionSpec, FailureInjectionStatus,
+    FailureInjectionSpec, FailureInjectionStatus, Reason,
     checkpoint::OutputValue,
-    names::reason,
     spec::step::{DeleteAfter, InjectStep, ResourceRef, ResourceStep},
     status::injection::InjectionPhase,
 };
@@ -63,15 +62,15 @@ fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
 fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
     let status = FailureInjectionStatus::deserialize(&object["status"]).unwrap_or_default();
     if is_outage(&status.reason) && status.phase == InjectionPhase::Pending {
-        return StepObservation::Pending { message: describe("", &status), reason: reason::SERVER_UNAVAILABLE.into() };
+        return StepObservation::Pending { message: describe(&"".into(), &status), reason: Reason::ServerUnavailable };
     }
     if !status.phase.is_final() {
-        let running = StepObservation::Running { since: status.injected_at, message: describe("", &status) };
+        let running = StepObservation::Running { since: status.injected_at, message: describe(&"".into(), &status) };
         return if ctx.stop_requested_at.is_some() { running } else { with_readiness(ctx, object, running) };
     }
     let expects_effect = status.injected_at.is_some() && object["spec"]["effect"].is_object();
     let mut result = match failure_reason(&status) {
-        Some(reason) => StepResult::failed(reason, describe(reason, &status)),
+        Some(reason) => StepResult::failed(&reason, describe(&reason, &status)),
         None => outputs::finish_with(ctx, "object", object),
     };
     result.outputs.extend(standard_outputs(&status));
@@ -84,26 +83,25 @@ fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
 }
 
 /// Returns the reason and the message of an injection. Omits the reason if it equals `known`, the reason of the step.
-fn describe(known: &str, status: &FailureInjectionStatus) -> String {
-    match (status.reason.as_str(), status.message.as_str()) {
+fn describe(known: &Reason, status: &FailureInjectionStatus) -> String {
+    match (&status.reason, status.message.as_str()) {
         (reason, message) if reason == known => message.to_owned(),
-        (reason, "") => reason.to_owned(),
+        (reason, "") => reason.to_string(),
         (reason, message) => format!("{reason}: {message}"),
     }
 }
 
 /// Returns why an injection that has ended fails its step, or `None` if it did what its spec requests. If the run itself stopped the
 /// step, the engine ignores the failure.
-fn failure_reason(status: &FailureInjectionStatus) -> Option<&str> {
-    match (status.phase, status.reason.as_str()) {
+fn failure_reason(status: &FailureInjectionStatus) -> Option<Reason> {
+    match (status.phase, status.reason.clone()) {
         // A missing recovery, a remaining fault and a missing fault have different causes, so they have different reasons.
-        (
-            InjectionPhase::Failed,
-            reason @ (reason::NOT_RECOVERED | reason::LEFT_BEHIND | reason::CLUSTER_UNREACHABLE),
-        ) => Some(reason),
-        (InjectionPhase::Failed, _) => Some(reason::INJECTION_FAILED),
-        (InjectionPhase::Skipped, _) if !status.failure_message.is_empty() => Some(reason::INJECTION_FAILED),
-        (_, reason @ (reason::ABORTED | reason::DELETED | reason::HALTED | reason::TARGET_MODIFIED)) => Some(reason),
+        (InjectionPhase::Failed, reason @ (Reason::NotRecovered | Reason::LeftBehind | Reason::ClusterUnreachable)) => {
+            Some(reason)
+        }
+        (InjectionPhase::Failed, _) => Some(Reason::InjectionFailed),
+        (InjectionPhase::Skipped, _) if !status.failure_message.is_empty() => Some(Reason::InjectionFailed),
+        (_, reason @ (Reason::Aborted | Reason::Deleted | Reason::Halted | Reason::TargetModified)) => Some(reason),
         _ => None,
     }
 }
@@ -176,7 +174,7 @@ impl StepKind for InjectStep {
         let (target, manifest) = resource::manifest(ctx, &to_resource_step(self, ctx)).await?;
         dry_run::create(&target, &manifest).await?;
         let invalid = |problem: String| {
-            StepResult::failed(reason::INVALID, format!("{}.inject.template: {problem}", ctx.step.field))
+            StepResult::failed(Reason::Invalid, format!("{}.inject.template: {problem}", ctx.step.field))
         };
         let spec: FailureInjectionSpec =
             serde_json::from_value(manifest["spec"].clone()).map_err(|error| invalid(error.to_string()))?;
@@ -194,50 +192,50 @@ mod tests {
     fn injection_that_ended_early_fails_its_step() {
         use InjectionPhase::{Failed, Recovered, Skipped};
         for (phase, reason, expected) in [
-            (Recovered, reason::RECOVERED, None),
-            (Recovered, reason::ABORTED, Some(reason::ABORTED)),
-            (Recovered, reason::DELETED, Some(reason::DELETED)),
-            (Recovered, reason::HALTED, Some(reason::HALTED)),
-            (Recovered, reason::TARGET_MODIFIED, Some(reason::TARGET_MODIFIED)),
-            (Skipped, reason::ABORTED, Some(reason::ABORTED)),
-            (Skipped, reason::NO_MATCHING_TARGET, None),
-            (Failed, reason::NOT_RECOVERED, Some(reason::NOT_RECOVERED)),
-            (Failed, reason::LEFT_BEHIND, Some(reason::LEFT_BEHIND)),
-            (Failed, reason::TARGET_MODIFIED, Some("InjectionFailed")),
+            (Recovered, "Recovered", None),
+            (Recovered, "Aborted", Some("Aborted")),
+            (Recovered, "Deleted", Some("Deleted")),
+            (Recovered, "Halted", Some("Halted")),
+            (Recovered, "TargetModified", Some("TargetModified")),
+            (Skipped, "Aborted", Some("Aborted")),
+            (Skipped, "NoMatchingTarget", None),
+            (Failed, "NotRecovered", Some("NotRecovered")),
+            (Failed, "LeftBehind", Some("LeftBehind")),
+            (Failed, "TargetModified", Some("InjectionFailed")),
         ] {
             let status = FailureInjectionStatus { phase, reason: reason.into(), ..FailureInjectionStatus::default() };
-            assert_eq!(failure_reason(&status), expected, "{phase:?} {reason}");
+            assert_eq!(failure_reason(&status).as_deref(), expected, "{phase:?} {reason}");
         }
         let blocked = FailureInjectionStatus {
             phase: Skipped,
             failure_message: "denied".into(),
             ..FailureInjectionStatus::default()
         };
-        assert_eq!(failure_reason(&blocked), Some("InjectionFailed"));
+        assert_eq!(failure_reason(&blocked).as_deref(), Some("InjectionFailed"));
     }
 
     #[test]
     fn message_of_failed_injection_does_not_repeat_reason() {
-        let (reason, message) = (reason::NOT_RECOVERED.to_owned(), "no replica is ready".to_owned());
-        let status = FailureInjectionStatus { reason, message, ..FailureInjectionStatus::default() };
-        assert_eq!(describe(reason::NOT_RECOVERED, &status), "no replica is ready");
-        assert_eq!(describe("InjectionFailed", &status), "NotRecovered: no replica is ready");
+        let (reason, message) = ("NotRecovered".to_owned(), "no replica is ready".to_owned());
+        let status = FailureInjectionStatus { reason: reason.into(), message, ..FailureInjectionStatus::default() };
+        assert_eq!(describe(&"NotRecovered".into(), &status), "no replica is ready");
+        assert_eq!(describe(&"InjectionFailed".into(), &status), "NotRecovered: no replica is ready");
     }
 
     #[tokio::test]
     async fn injection_without_target_skips_its_step() {
         let step = json!({"inject": {"template": {"target": {"name": "a"}, "podKill": {}}}});
-        let injection = json!({"status": {"phase": "Skipped", "reason": reason::NO_MATCHING_TARGET}});
+        let injection = json!({"status": {"phase": "Skipped", "reason": "NoMatchingTarget"}});
         let observation = with_step(step, |_, _| None, async |ctx| evaluate_status(ctx, injection)).await;
         let StepObservation::Finished(result) = observation else { panic!("{observation:?}") };
         assert_eq!(result.failure, None);
-        assert_eq!(result.skipped.unwrap().0, reason::NO_MATCHING_TARGET);
+        assert_eq!(result.skipped.unwrap().0, "NoMatchingTarget");
     }
 
     #[tokio::test]
     async fn only_current_outage_delays_start_of_injection() {
         for (status, is_delayed) in [
-            (json!({"phase": "Pending", "reason": reason::CLUSTER_UNREACHABLE}), true),
+            (json!({"phase": "Pending", "reason": "ClusterUnreachable"}), true),
             (json!({"phase": "Injecting", "hadOutage": true}), false),
         ] {
             let step = json!({"inject": {"template": {"target": {"name": "a"}, "podKill": {}}}});

@@ -10,8 +10,8 @@ use super::{
     preflight::permissions::ObjectAccess,
 };
 use soak_api::{
+    Reason,
     checkpoint::OutputValue,
-    names::reason,
     spec::{
         selector,
         step::{ListStep, ResourceRef},
@@ -44,7 +44,7 @@ impl StepKind for ListStep {
 /// Returns the sorted names of the objects that are not being deleted, and the number of the others. Stops soon after the limit.
 async fn list(step: &ListStep, ctx: &StepContext<'_>) -> Result<(Vec<String>, usize), ObjectError> {
     let invalid = |problem: String| {
-        ObjectError::Invalid(StepResult::failed(reason::INVALID, format!("{}: {problem}", ctx.step.field)))
+        ObjectError::Invalid(StepResult::failed(Reason::Invalid, format!("{}: {problem}", ctx.step.field)))
     };
     let ResourceRef { api_version, kind, namespace, .. } =
         render_reference(ctx, &step.reference()).map_err(ObjectError::Invalid)?;
@@ -77,16 +77,16 @@ fn result(names: &[String], terminating: usize, limit: u32) -> StepResult {
     if terminating > MAX_TERMINATING {
         let problem =
             format!("more than {MAX_TERMINATING} matching objects are being deleted; use a narrower selector");
-        return StepResult::failed(reason::TOO_MANY_OBJECTS, problem);
+        return StepResult::failed(Reason::TooManyObjects, problem);
     }
     let [count, terminating] = [names.len(), terminating].map(|it| i64::try_from(it).unwrap_or(i64::MAX));
     if count > i64::from(limit) {
         let problem = format!("more than {limit} objects match; use a narrower selector, or a higher limit");
-        return StepResult::failed(reason::TOO_MANY_OBJECTS, problem);
+        return StepResult::failed(Reason::TooManyObjects, problem);
     }
     if let Some(name) = names.iter().find(|name| name.contains(',')) {
         return StepResult::failed(
-            reason::INVALID_OUTPUT,
+            Reason::InvalidOutput,
             format!("the name `{name}` contains a comma; use a selector that excludes it"),
         );
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::context::StepContext;
-use soak_api::{checkpoint::OutputValue, names::reason};
+use soak_api::{Reason, checkpoint::OutputValue};
 use soak_expr::Scope;
 use soak_plan::protocol::observations::StepResult;
 
@@ -25,7 +25,7 @@ pub(super) fn finish_with(ctx: &StepContext<'_>, variable: &str, value: impl Int
 pub(super) fn finish(ctx: &StepContext<'_>, scope: &Scope) -> StepResult {
     match evaluate(ctx, scope).collect() {
         Ok(outputs) => StepResult { outputs, ..StepResult::default() },
-        Err(problem) => StepResult::failed(reason::INVALID_OUTPUT, problem),
+        Err(problem) => StepResult::failed(Reason::InvalidOutput, problem),
     }
 }
 

@@ -16,7 +16,7 @@ use super::{
     },
 };
 use soak_api::{
-    names::reason,
+    Reason,
     spec::step::{PatchStep, PatchType, ResourceRef, StartBehavior},
 };
 use soak_net::cluster::{access::Permission, error::Class};
@@ -30,7 +30,7 @@ pub(super) async fn prepare(ctx: &StepContext<'_>, step: &PatchStep) -> Result<(
     if !is_valid {
         let expected = if step.type_ == PatchType::Json { "a list of operations" } else { "an object" };
         return Err(ObjectError::Invalid(StepResult::failed(
-            reason::INVALID,
+            Reason::Invalid,
             format!("{}.patch.patch: must be {expected} for this type", ctx.step.field),
         )));
     }
@@ -39,7 +39,7 @@ pub(super) async fn prepare(ctx: &StepContext<'_>, step: &PatchStep) -> Result<(
         && (!is_path_segment(subresource) || subresource == "proxy")
     {
         return Err(ObjectError::Invalid(StepResult::failed(
-            reason::INVALID,
+            Reason::Invalid,
             format!(
                 "{}.patch.subresource: `{subresource}` can't be patched; use a subresource such as status",
                 ctx.step.field

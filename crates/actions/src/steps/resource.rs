@@ -20,8 +20,9 @@ use super::{
     },
 };
 use soak_api::{
+    Reason,
     checkpoint::SectionKind,
-    names::{label, reason},
+    names::label,
     spec::step::{Action, DeleteAfter, ResourceRef, ResourceStep},
 };
 use soak_net::cluster::{
@@ -73,7 +74,7 @@ async fn delete_previous_object(
         let Some(object) = previous else { return Ok(None) };
         if !is_tracked(&object) {
             let message = format!("{} already exists and has `deleteAfter: Never`; {HINT}", target.display_name());
-            return Ok(Some(StepObservation::Finished(StepResult::failed(reason::ALREADY_EXISTS, message))));
+            return Ok(Some(StepObservation::Finished(StepResult::failed(Reason::AlreadyExists, message))));
         }
         if object.metadata.deletion_timestamp.is_none() {
             target.delete_with_pods(uid(&object)).await?;
@@ -84,7 +85,7 @@ async fn delete_previous_object(
         "{} of an earlier attempt is still being deleted; set `deleteAfter: Cycle`, or {HINT}",
         target.display_name()
     );
-    Ok(Some(StepObservation::Rejected { reason: reason::ALREADY_EXISTS.into(), message }))
+    Ok(Some(StepObservation::Rejected { reason: Reason::AlreadyExists, message }))
 }
 
 /// Returns the attempt's object from its watch, or the state of the step if the object can't be read.
@@ -187,7 +188,7 @@ impl StepKind for ResourceStep {
                 .await
                 {
                     StepObservation::Finished(result)
-                        if result.failure.as_ref().is_some_and(|failure| failure.reason == reason::ALREADY_EXISTS) =>
+                        if result.failure.as_ref().is_some_and(|failure| failure.reason == Reason::AlreadyExists) =>
                     {
                         StepObservation::Absent
                     }

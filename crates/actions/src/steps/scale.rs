@@ -11,7 +11,7 @@ use super::{
     preflight::permissions::ObjectAccess,
 };
 use soak_api::{
-    names::reason,
+    Reason,
     spec::step::{ResourceRef, ScaleStep},
 };
 use soak_limits::clock;
@@ -30,7 +30,7 @@ fn render_replicas(ctx: &StepContext<'_>, step: &ScaleStep) -> Result<i64, StepR
     };
     number.filter(|number| (0..=i64::from(i32::MAX)).contains(number)).ok_or_else(|| {
         StepResult::failed(
-            reason::INVALID,
+            Reason::Invalid,
             format!("{}.scale.replicas: {value} is not a valid number of replicas", ctx.step.field),
         )
     })
@@ -53,7 +53,7 @@ impl StepKind for ScaleStep {
         };
         if !target.kind.scalable {
             return StartedStep::finished(StepResult::failed(
-                reason::INVALID,
+                Reason::Invalid,
                 format!("{}: {} has no scale subresource", ctx.step.field, target.kind.plural_and_group()),
             ));
         }
@@ -99,7 +99,7 @@ impl StepKind for ScaleStep {
         let (Some(lease), Some(replicas)) = (&handle.lease, handle.replicas) else { return StepObservation::Unknown };
         match watched_object(lease) {
             WatchedObject::Object(Value::Null) => StepObservation::Finished(StepResult::failed(
-                reason::DELETED,
+                Reason::Deleted,
                 "the object was deleted by another client",
             )),
             WatchedObject::Object(object) => match describe_missing_replicas(&object, replicas) {

@@ -9,7 +9,7 @@ use super::{
     preflight::permissions::ObjectAccess,
 };
 use soak_api::{
-    names::reason,
+    Reason,
     spec::step::{ResourceRef, WaitStep},
 };
 use soak_limits::clock;
@@ -60,7 +60,7 @@ impl StepKind for WaitStep {
             // The kind may be installed again.
             Some(WatchedObject::Unavailable(StepObservation::Finished(StepResult {
                 failure: Some(failure), ..
-            }))) if failure.reason == reason::NOT_FOUND => running(failure.message),
+            }))) if failure.reason == Reason::NotFound => running(failure.message),
             // The state is unknown while objects are being listed. After a restart, the status then keeps the last message, which saves a
             // write.
             Some(WatchedObject::Unavailable(observation)) => observation,

@@ -1,5 +1,6 @@
 //! State of clusters and mutexes.
 
+use crate::Reason;
 use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,7 +15,7 @@ pub struct ClusterStatus {
     /// Whether the API server responds and accepts the credentials.
     pub reachable: bool,
     /// Machine-readable reason in CamelCase.
-    pub reason: String,
+    pub reason: Reason,
     /// Human-readable cause if the cluster is unreachable.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,

@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Condition;
-use crate::{records::SuccessRate, spec::step::DeleteAfter, status::condition::unobserved};
+use crate::{Reason, records::SuccessRate, spec::step::DeleteAfter, status::condition::unobserved};
 
 mod check;
 mod cluster;
@@ -231,8 +231,8 @@ pub struct CycleSummary {
 
 impl CycleSummary {
     /// Returns the reason and the message of the failure, which released formats store in one string.
-    pub fn failure(&self) -> Option<(&str, &str)> {
-        self.reason.split_once(": ")
+    pub fn failure(&self) -> Option<(Reason, &str)> {
+        self.reason.split_once(": ").map(|(reason, message)| (reason.into(), message))
     }
 }
 
@@ -263,7 +263,7 @@ pub struct Hold {
 #[serde(rename_all = "camelCase")]
 pub struct Termination {
     /// Machine-readable reason in CamelCase.
-    pub reason: String,
+    pub reason: Reason,
     /// Human-readable description of the cause.
     pub message: String,
     /// Time at which the cause was set.
@@ -320,7 +320,7 @@ pub struct RunState {
     pub phase: RunPhase,
     /// Machine-readable reason for the phase, in CamelCase.
     #[serde(default)]
-    pub reason: String,
+    pub reason: Reason,
     /// Current activity, or why the run has ended.
     #[serde(default)]
     pub message: String,
@@ -491,7 +491,7 @@ impl Default for RunState {
         Self {
             observed_generation: unobserved(),
             phase: RunPhase::default(),
-            reason: String::new(),
+            reason: Reason::None,
             message: String::new(),
             conditions: Vec::new(),
             attempt: 0,

@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use super::RecordRef;
-use crate::spec::monitor::Severity;
+use crate::{Reason, spec::monitor::Severity};
 
 /// Subject of a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr)]
@@ -42,7 +42,7 @@ pub struct Notification {
     /// Severity of the event.
     pub severity: Severity,
     /// Machine-readable reason in CamelCase.
-    pub reason: String,
+    pub reason: Reason,
     /// Human-readable description of the event.
     pub message: String,
     /// Alert or injection that the notification is about.

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Outcome;
-use crate::{records::LoadRecord, spec::step::InjectStep};
+use crate::{Reason, records::LoadRecord, spec::step::InjectStep};
 
 /// Kind of a section.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
@@ -132,7 +132,7 @@ pub struct PreviousAttempt {
     /// Number of the step attempt, starting at 1.
     pub attempt: u32,
     /// Machine-readable reason for the end of the attempt, in CamelCase.
-    pub reason: String,
+    pub reason: Reason,
     /// Human-readable description of the cause.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
@@ -199,8 +199,8 @@ pub struct StepStatus {
     /// Time from which the next attempt can start.
     pub retry_at: Option<DateTime<Utc>>,
     /// Machine-readable reason for the state, in CamelCase.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub reason: String,
+    #[serde(default, skip_serializing_if = "str::is_empty")]
+    pub reason: Reason,
     /// Latest observation, or the cause of the failure.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
@@ -292,7 +292,7 @@ pub struct PhaseStatus {
 #[serde(rename_all = "camelCase")]
 pub struct Failure {
     /// Machine-readable reason in CamelCase.
-    pub reason: String,
+    pub reason: Reason,
     /// Human-readable description of the cause.
     pub message: String,
     /// Whether a retry can help.

@@ -145,7 +145,6 @@ impl Truncate for CycleRecord {
                 self.alerts.clear();
                 self.monitors.clear();
                 self.loads.clear();
-                self.failure.iter_mut().for_each(|failure| shorten(&mut failure.reason, 128));
                 forget_most(&mut self.run, &mut self.environment);
             }
         }
@@ -185,11 +184,6 @@ impl Truncate for SummaryRecord {
             self.monitors.clear();
             self.loads.clear();
             self.recent_cycles.clear();
-            shorten(&mut self.verdict.reason, bytes);
-            let sections = self.setup.iter_mut().chain(&mut self.cleanup);
-            sections
-                .filter_map(|section| section.failure.as_mut())
-                .for_each(|failure| shorten(&mut failure.reason, bytes));
             forget_most(&mut self.run, &mut self.environment);
         }
     }

@@ -146,7 +146,7 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogRecord>) -> StepRec
         finished_at: *finished_at,
         seconds: ran.map(seconds),
         pending_seconds: pending.map(seconds),
-        reason: cut(reason, WORD),
+        reason: reason.clone(),
         message: cut(message, MESSAGE),
         transient: *transient,
         class: *class,
@@ -204,7 +204,7 @@ fn output(value: &OutputValue) -> OutputValue {
 
 fn previous_attempt(attempt: &PreviousAttempt) -> PreviousAttempt {
     PreviousAttempt {
-        reason: cut(&attempt.reason, WORD),
+        reason: attempt.reason.clone(),
         message: cut(&attempt.message, MESSAGE),
         pod: attempt.pod.as_deref().map(|pod| cut(pod, WORD)),
         ..attempt.clone()
@@ -212,7 +212,7 @@ fn previous_attempt(attempt: &PreviousAttempt) -> PreviousAttempt {
 }
 
 fn failure_record(failure: &Failure) -> Failure {
-    Failure { reason: cut(&failure.reason, WORD), message: cut(&failure.message, MESSAGE), ..failure.clone() }
+    Failure { reason: failure.reason.clone(), message: cut(&failure.message, MESSAGE), ..failure.clone() }
 }
 
 fn failed_pod_log(pods: &FailedPods) -> Option<LogRecord> {

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use super::{CycleRecord, LoadRecord, PhaseRecord, StepRecord};
 use crate::{
+    Reason,
     checkpoint::{Outcome, OutputValue},
-    names::reason,
     outages,
     spec::{load::MAX_LOADS, step::InjectStep},
     text::cut,
@@ -58,7 +58,7 @@ impl CycleRecord {
     /// unaffected system would hide those under the fault.
     pub fn measurements(&self) -> Vec<Measurement> {
         let mut all = Measurements::default();
-        if self.failure.as_ref().is_some_and(|failure| failure.reason == reason::NO_EFFECT) {
+        if self.failure.as_ref().is_some_and(|failure| failure.reason == Reason::NoEffect) {
             return all.list;
         }
         if self.outcome == Outcome::Succeeded {
@@ -135,7 +135,7 @@ impl Measurements {
         let times =
             injected_at.zip(step.finished_at).filter(|_| !step.outputs.contains_key(InjectStep::TIME_TO_RECOVER));
         let Some(seconds) = times.map(|(from, to)| (to - from).as_seconds_f64()) else { return };
-        if step.reason == reason::NOT_RECOVERED {
+        if step.reason == Reason::NotRecovered {
             self.entry(metric(InjectStep::TIME_TO_RECOVER)).values.push((seconds, 1));
         } else if step.outcome == Some(Outcome::Succeeded) && step.fault().is_some_and(|fault| !fault.had_no_effect) {
             self.entry(metric(InjectStep::TIME_TO_RECOVER)).upper_bounds.push(seconds);

@@ -12,7 +12,7 @@ use super::{
     provenance::Snapshot,
 };
 use crate::{
-    Duration,
+    Duration, Reason,
     checkpoint::{Failure, FailureClass, Outcome, OutputValue, PreviousAttempt, SectionKind, StepFault, StepState},
 };
 
@@ -175,8 +175,8 @@ pub struct StepRecord {
     /// Time in seconds until the last attempt was running. A pod must first be scheduled, and its images must be pulled.
     pub pending_seconds: Option<f64>,
     /// Machine-readable reason for the outcome, in CamelCase.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub reason: String,
+    #[serde(default, skip_serializing_if = "str::is_empty")]
+    pub reason: Reason,
     /// Human-readable description of the cause.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,

@@ -10,7 +10,10 @@ use super::{
     provenance::{Provenance, Snapshot},
     record::{Environment, RunRef},
 };
-use crate::checkpoint::{CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase};
+use crate::{
+    Reason,
+    checkpoint::{CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase},
+};
 
 /// Version of [`SummaryRecord`]. Fields can be added within a version, but not changed or removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -27,7 +30,7 @@ pub struct Verdict {
     /// Final phase of the run.
     pub phase: RunPhase,
     /// Machine-readable reason in CamelCase.
-    pub reason: String,
+    pub reason: Reason,
     /// Human-readable description of the cause.
     pub message: String,
 }

@@ -147,7 +147,7 @@ fn section_shapes() -> impl Strategy<Value = SectionShape> {
 fn step(shape: &StepShape, pod: String) -> StepStatus {
     let previous_attempts = (1..=shape.previous_attempts).map(|attempt| PreviousAttempt {
         attempt,
-        reason: "r".repeat(128),
+        reason: "r".repeat(128).into(),
         message: text(shape.unit, shape.message),
         transient: shape.ran,
         started_at: at(0),
@@ -168,7 +168,7 @@ fn step(shape: &StepShape, pod: String) -> StepStatus {
         running_at: shape.ran.then(|| at(-1)),
         finished_at: Some(at(9)),
         previous_attempts: previous_attempts.collect(),
-        reason: "r".repeat(128),
+        reason: "r".repeat(128).into(),
         message: text(shape.unit, shape.message),
         transient: Some(shape.ran),
         pod: Some(pod),
@@ -193,7 +193,7 @@ fn built(shape: &SectionShape) -> CycleRecord {
     }
     let failure = Failure {
         injection: None,
-        reason: "r".repeat(128),
+        reason: "r".repeat(128).into(),
         message: text("\"", shape.message),
         transient: true,
         exit_code: Some(1),

@@ -10,12 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::{
-    Condition, Duration, SoakRun,
-    checkpoint::RunPhase,
-    names::{label, reason},
-    status::condition::unobserved,
-};
+use crate::{Condition, Duration, Reason, SoakRun, checkpoint::RunPhase, names::label, status::condition::unobserved};
 
 /// Maximum number of active runs that a schedule creates, and that its status lists.
 pub const MAX_ACTIVE: usize = 32;
@@ -289,11 +284,11 @@ pub enum History {
 
 impl History {
     /// Returns the group of a run with this run phase, reason and `status.joinsBaseline`.
-    pub fn of(phase: RunPhase, reason: &str, joins_baseline: bool) -> Self {
+    pub fn of(phase: RunPhase, reason: &Reason, joins_baseline: bool) -> Self {
         match (phase, reason) {
             (RunPhase::Inconclusive, _) if joins_baseline => Self::Successful,
-            (RunPhase::Succeeded, reason::DRY_RUN_SUCCEEDED) => Self::DryRuns,
-            (RunPhase::Succeeded, _) | (RunPhase::Inconclusive, reason::NO_BASELINE) => Self::Successful,
+            (RunPhase::Succeeded, Reason::DryRunSucceeded) => Self::DryRuns,
+            (RunPhase::Succeeded, _) | (RunPhase::Inconclusive, Reason::NoBaseline) => Self::Successful,
             _ => Self::Failed,
         }
     }

@@ -6,7 +6,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Condition, status::condition::unobserved};
+use crate::{Condition, Reason, status::condition::unobserved};
 
 /// Maximum number of objects that one injection can affect.
 pub const MAX_TARGETS: usize = 64;
@@ -291,7 +291,7 @@ pub struct FailureInjectionStatus {
     pub phase: InjectionPhase,
     /// Machine-readable reason for the phase, in CamelCase.
     #[serde(default)]
-    pub reason: String,
+    pub reason: Reason,
     /// Current activity, or why the injection has ended.
     #[serde(default)]
     pub message: String,
@@ -343,8 +343,8 @@ pub struct FailureInjectionStatus {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub had_outage: bool,
     /// Machine-readable reason why the fault was reverted before the end of its duration, such as `Aborted`.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub termination_reason: String,
+    #[serde(default, skip_serializing_if = "str::is_empty")]
+    pub termination_reason: Reason,
     /// Error that caused the injection to fail. If the injection was aborted before it started, the error that blocked its start.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub failure_message: String,
@@ -355,7 +355,7 @@ impl Default for FailureInjectionStatus {
         Self {
             observed_generation: unobserved(),
             phase: InjectionPhase::default(),
-            reason: String::new(),
+            reason: Reason::None,
             message: String::new(),
             conditions: Vec::new(),
             fault: String::new(),
@@ -376,7 +376,7 @@ impl Default for FailureInjectionStatus {
             time_to_recover_seconds: None,
             time_to_recover: String::new(),
             had_outage: false,
-            termination_reason: String::new(),
+            termination_reason: Reason::None,
             failure_message: String::new(),
         }
     }

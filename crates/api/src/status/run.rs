@@ -15,7 +15,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::Error as _};
 
 use crate::{
-    Condition,
+    Condition, Reason,
     checkpoint::{
         AlertState, CheckStatus, ClusterStatus, CycleCounts, LoadStatus, PhaseStatus, RunPhase, RunState, StepStatus,
         is_zero,
@@ -60,7 +60,7 @@ struct StoredStatus {
     phase: RunPhase,
     /// Machine-readable reason for the phase, in CamelCase.
     #[serde(default)]
-    reason: String,
+    reason: Reason,
     /// Current activity, or why the run has ended.
     #[serde(default)]
     message: String,
@@ -151,7 +151,7 @@ struct ClusterHealth {
     /// Whether the API server accepts the credentials.
     reachable: bool,
     /// Machine-readable reason, in CamelCase.
-    reason: String,
+    reason: Reason,
     /// Why the cluster can't be reached.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     message: String,

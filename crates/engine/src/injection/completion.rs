@@ -5,8 +5,8 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::{InjectionMachine, ObjectEventType, REVERT_FAILURE_TIME};
 use crate::{set_condition, time::outages};
 use soak_api::{
-    ConditionStatus, FailureInjectionStatus,
-    names::{condition_type, event, reason},
+    ConditionStatus, FailureInjectionStatus, Reason,
+    names::{condition_type, event},
     outages::Period,
     status::{
         condition,
@@ -44,11 +44,11 @@ impl InjectionMachine<'_> {
     /// Reverts the fault if the injection was deleted or aborted, or if the kill switch is on. Returns whether that is the case.
     pub(super) fn revert_if_interrupted(&mut self) -> bool {
         let reason = if self.is_deleting() {
-            reason::DELETED
+            Reason::Deleted
         } else if self.is_aborted() {
-            reason::ABORTED
+            Reason::Aborted
         } else if self.observations.kill_switch.is_some() {
-            reason::HALTED
+            Reason::Halted
         } else {
             return false;
         };
@@ -57,8 +57,8 @@ impl InjectionMachine<'_> {
     }
 
     /// Starts to revert the fault. With a `failure`, the injection fails after that.
-    pub(super) fn start_reverting(&mut self, reason: &str, failure: Option<&str>) {
-        self.status.termination_reason = text::cut(reason, text::REASON);
+    pub(super) fn start_reverting(&mut self, reason: impl Into<Reason>, failure: Option<&str>) {
+        self.status.termination_reason = reason.into();
         if let Some(failure) = failure {
             self.report_failure(failure);
         }
@@ -81,10 +81,10 @@ impl InjectionMachine<'_> {
                 continue;
             };
             entry.needs_check = false;
-            match end.as_deref().filter(|_| ["", reason::ABORTED].contains(&self.status.termination_reason.as_str())) {
+            match end.as_deref().filter(|_| [Reason::None, Reason::Aborted].contains(&self.status.termination_reason)) {
                 Some(EntryObservation::Failed { reason, message }) => self.start_reverting(reason, Some(message)),
                 Some(EntryObservation::Ended { by_client: true, message }) => {
-                    self.start_reverting(reason::TARGET_MODIFIED, None);
+                    self.start_reverting(Reason::TargetModified, None);
                     self.report_early_end(message);
                 }
                 _ => {}
@@ -115,7 +115,7 @@ impl InjectionMachine<'_> {
             &mut self.status.conditions,
             condition_type::STALLED,
             ConditionStatus::True,
-            reason::REVERT_FAILED,
+            &Reason::RevertFailed,
             &message,
             generation,
             self.now,
@@ -151,7 +151,7 @@ impl InjectionMachine<'_> {
 
     /// Returns whether another client had ended the fault, or a part of it, before the operator started to revert it.
     fn has_ended_by_client(&self) -> bool {
-        self.status.termination_reason == reason::TARGET_MODIFIED && self.status.failure_message.is_empty()
+        self.status.termination_reason == Reason::TargetModified && self.status.failure_message.is_empty()
     }
 
     /// Returns a phrase that says when a fault ended early, such as `before its deadline`.
@@ -177,7 +177,7 @@ impl InjectionMachine<'_> {
         if self.is_deleting() || self.is_aborted() {
             return self.finish(
                 InjectionPhase::Recovered,
-                if self.is_deleting() { reason::DELETED } else { reason::ABORTED },
+                if self.is_deleting() { Reason::Deleted } else { Reason::Aborted },
                 "The fault was reverted; the operator did not wait for the recovery",
             );
         }
@@ -194,14 +194,14 @@ impl InjectionMachine<'_> {
             }
             RecoveryState::Unreadable { message } if self.now >= deadline + UNKNOWN_HEALTH_TIMEOUT => {
                 let message = format!("The fault has ended, but the operator could not check the recovery: {message}");
-                return self.finish(InjectionPhase::Failed, reason::CLUSTER_UNREACHABLE, &message);
+                return self.finish(InjectionPhase::Failed, Reason::ClusterUnreachable, &message);
             }
             RecoveryState::Unhealthy { message }
             | RecoveryState::Unconfirmed { message }
             | RecoveryState::Unreadable { message } => message.clone(),
             RecoveryState::Healthy { .. } => "the system recovered too late, or its cluster did not respond".into(),
             // The latest message remains until the next check.
-            _ if self.status.reason == reason::RECOVERING => self.status.message.clone(),
+            _ if self.status.reason == Reason::Recovering => self.status.message.clone(),
             RecoveryState::Unknown => String::new(),
         };
         // The system may have recovered while the operator could not check it.
@@ -220,9 +220,9 @@ impl InjectionMachine<'_> {
                 "The fault has ended, but the system was not healthy within {timeout}{cause}{}",
                 self.describe_unknown_recovery_time()
             );
-            return self.finish(InjectionPhase::Failed, reason::NOT_RECOVERED, &message);
+            return self.finish(InjectionPhase::Failed, Reason::NotRecovered, &message);
         }
-        self.set_message(reason::RECOVERING, &detail);
+        self.set_message(Reason::Recovering, &detail);
         self.effects.push(InjectionEffect::CheckRecovery);
     }
 
@@ -230,7 +230,7 @@ impl InjectionMachine<'_> {
     pub(super) fn finish_reverted(&mut self, healthy_at: Option<DateTime<Utc>>) {
         if !self.status.failure_message.is_empty() {
             let (reason, failure) = (self.status.termination_reason.clone(), self.status.failure_message.clone());
-            return self.finish(InjectionPhase::Failed, &reason, &failure);
+            return self.finish(InjectionPhase::Failed, reason, &failure);
         }
         let unknown_time = self.describe_unknown_recovery_time();
         let is_measured = unknown_time.is_empty() && self.pending_effect().is_none();
@@ -242,27 +242,27 @@ impl InjectionMachine<'_> {
         self.status.recovered_at = healthy_at;
         let has_recovery = self.plan.is_ok_and(|plan| plan.recovery.is_some());
         let ended_early = format!("The fault ended {}", self.describe_early_end());
-        let (reason, message) = match self.status.termination_reason.as_str() {
-            "" if self.pending_effect().is_some() => (
-                reason::NO_EFFECT,
+        let (reason, message) = match &self.status.termination_reason {
+            Reason::None if self.pending_effect().is_some() => (
+                Reason::NoEffect,
                 "The fault has ended, but the operator never found the condition in spec.effect true",
             ),
-            "" if has_recovery => (reason::RECOVERED, "The fault has ended and the system is healthy"),
-            "" => (reason::RECOVERED, "The fault has ended"),
-            reason::ABORTED => (reason::ABORTED, "The injection was aborted"),
-            reason::DELETED => (reason::DELETED, "The injection was deleted"),
-            reason::HALTED => (reason::HALTED, "The kill switch ended the injection"),
-            reason::TARGET_MODIFIED => (reason::TARGET_MODIFIED, ended_early.as_str()),
-            reason => (reason, "The injection ended early"),
+            Reason::None if has_recovery => (Reason::Recovered, "The fault has ended and the system is healthy"),
+            Reason::None => (Reason::Recovered, "The fault has ended"),
+            Reason::Aborted => (Reason::Aborted, "The injection was aborted"),
+            Reason::Deleted => (Reason::Deleted, "The injection was deleted"),
+            Reason::Halted => (Reason::Halted, "The kill switch ended the injection"),
+            Reason::TargetModified => (Reason::TargetModified, ended_early.as_str()),
+            reason => (reason.clone(), "The injection ended early"),
         };
-        let reverted = match self.status.termination_reason.as_str() {
+        let reverted = match &self.status.termination_reason {
             reason if reason.is_empty() || !self.has_reverted() => "",
-            reason::TARGET_MODIFIED => ", and the operator reverted what remained",
+            Reason::TargetModified => ", and the operator reverted what remained",
             _ => " and the fault was reverted",
         };
         let unrestored = self.describe_unrestored();
-        let (reason, message) = (reason.to_owned(), format!("{message}{reverted}{unrestored}{unknown_time}"));
-        self.finish(InjectionPhase::Recovered, &reason, &message);
+        let message = format!("{message}{reverted}{unrestored}{unknown_time}");
+        self.finish(InjectionPhase::Recovered, reason, &message);
     }
 
     /// Returns the end of a message about a time to recover that would include a second fault or an interruption of the operator.
@@ -315,12 +315,16 @@ impl InjectionMachine<'_> {
     }
 
     /// Sets the final phase of the injection.
-    pub(super) fn finish(&mut self, phase: InjectionPhase, reason: &str, message: &str) {
+    pub(super) fn finish(&mut self, phase: InjectionPhase, reason: impl Into<Reason>, message: &str) {
         self.status.phase = phase;
         self.set_message(reason, message);
         if phase == InjectionPhase::Failed && self.status.failure_message.is_empty() {
             self.status.failure_message = text::cut(message, 1_024);
-            self.emit_event(ObjectEventType::Warning, event::INJECTION_FAILED, format!("{reason}: {message}"));
+            self.emit_event(
+                ObjectEventType::Warning,
+                event::INJECTION_FAILED,
+                format!("{}: {message}", self.status.reason),
+            );
         }
     }
 }

@@ -5,8 +5,8 @@ use chrono::{DateTime, SecondsFormat, Utc};
 use super::{InjectionMachine, completion::latest_message};
 use crate::set_condition;
 use soak_api::{
-    ConditionStatus,
-    names::{condition_type, label, reason},
+    ConditionStatus, Reason,
+    names::{condition_type, label},
     status::{
         condition,
         injection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
@@ -22,18 +22,18 @@ pub(super) fn update(machine: &mut InjectionMachine<'_>) {
     let unverified = machine.status.journal.iter().find_map(unverified_effect).map(str::to_owned);
     match phase {
         InjectionPhase::Pending if machine.status.reason.is_empty() => {
-            machine.set_message(reason::PENDING, "Searching for targets");
+            machine.set_message(Reason::Pending, "Searching for targets");
         }
-        InjectionPhase::Injecting => machine.set_message(reason::INJECTING, &latest_message(&machine.status)),
+        InjectionPhase::Injecting => machine.set_message(Reason::Injecting, &latest_message(&machine.status)),
         InjectionPhase::Injected => {
             let message = machine
                 .status
                 .deadline
                 .map_or_else(String::new, |at| format!("The fault is active until {}", format_time(at)));
             let message = unverified.iter().fold(message, |message, cause| format!("{message}; {cause}"));
-            machine.set_message(reason::INJECTED, &message);
+            machine.set_message(Reason::Injected, &message);
         }
-        InjectionPhase::Reverting => machine.set_message(reason::REVERTING, &latest_message(&machine.status)),
+        InjectionPhase::Reverting => machine.set_message(Reason::Reverting, &latest_message(&machine.status)),
         _ => {}
     }
     let failed = phase == InjectionPhase::Failed;
@@ -48,7 +48,7 @@ pub(super) fn update(machine: &mut InjectionMachine<'_>) {
     let not_injected = phase.is_final() && !was_injected;
     let recovered = match phase {
         // Without a fault, a client that waits for the recovery must not succeed.
-        _ if not_injected || machine.status.reason == reason::NO_EFFECT => False,
+        _ if not_injected || machine.status.reason == Reason::NoEffect => False,
         InjectionPhase::Failed if has_remaining_fault || machine.status.termination_reason.is_empty() => False,
         InjectionPhase::Recovered | InjectionPhase::Failed | InjectionPhase::Skipped => True,
         InjectionPhase::Pending => Unknown,
@@ -61,11 +61,11 @@ pub(super) fn update(machine: &mut InjectionMachine<'_>) {
         (condition_type::RECOVERED, recovered),
     ] {
         let (reason, message) = match (type_, &unverified) {
-            (condition_type::RECOVERED, _) if not_injected => (reason::NOT_INJECTED, &message),
+            (condition_type::RECOVERED, _) if not_injected => (&Reason::NotInjected, &message),
             // The reason remains after the end. Otherwise, a system that the fault never affected would appear to have
             // survived it.
-            (condition_type::INJECTED, Some(cause)) if was_injected => (reason::EFFECT_UNVERIFIED, cause),
-            _ => (reason.as_str(), &message),
+            (condition_type::INJECTED, Some(cause)) if was_injected => (&Reason::EffectUnverified, cause),
+            _ => (&reason, &message),
         };
         set_condition(&mut machine.status.conditions, type_, status, reason, message, generation, machine.now);
     }

@@ -15,9 +15,9 @@ use serde_json::Value;
 use super::Decision;
 use crate::time::clock_skew;
 use soak_api::{
-    FailureInjection, FailureInjectionStatus,
+    FailureInjection, FailureInjectionStatus, Reason,
     checkpoint::StepState,
-    names::{FINALIZER, event, reason},
+    names::{FINALIZER, event},
     spec::{failureinjection::NoTargetPolicy, fault::Fault},
     status::injection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
     text,
@@ -142,7 +142,7 @@ impl InjectionMachine<'_> {
 
     /// Removes the finalizer of a finished injection and deletes the injection after its TTL.
     fn advance_finished(&mut self, has_finalizer: bool) {
-        if has_finalizer && self.observations.is_awaited && self.status.reason == reason::LEFT_BEHIND {
+        if has_finalizer && self.observations.is_awaited && self.status.reason == Reason::LeftBehind {
             // If the injection disappeared now, its run would assume that the fault was reverted.
             self.has_reached(self.now + RUN_CHECK_INTERVAL);
         } else if has_finalizer {
@@ -150,7 +150,7 @@ impl InjectionMachine<'_> {
         }
         if let (Some(ttl), Some(finished)) = (self.injection.spec.ttl_after_finished, self.status.finished_at)
             && !self.is_deleting()
-            && self.status.reason != reason::LEFT_BEHIND
+            && self.status.reason != Reason::LeftBehind
             && self.has_reached(finished + ttl.as_chrono())
         {
             self.effects.push(InjectionEffect::Delete);
@@ -161,7 +161,7 @@ impl InjectionMachine<'_> {
     fn advance_pending(&mut self) {
         let plan = match self.plan {
             Ok(plan) => plan,
-            Err(error) => return self.finish(InjectionPhase::Failed, reason::INVALID_SPEC, &error.to_string()),
+            Err(error) => return self.finish(InjectionPhase::Failed, Reason::InvalidSpec, &error.to_string()),
         };
         self.status.fault = plan.title();
         if self.is_aborted() {
@@ -173,7 +173,7 @@ impl InjectionMachine<'_> {
         let start = self.injection.spec.start_at.map_or(queued, |at| at.max(created));
         if !self.has_reached(start) {
             return self.set_message(
-                reason::SCHEDULED,
+                Reason::Scheduled,
                 &format!("The injection starts at {}", conditions::format_time(start)),
             );
         }
@@ -182,16 +182,16 @@ impl InjectionMachine<'_> {
             let cause =
                 if self.status.message.is_empty() { String::new() } else { format!(": {}", self.status.message) };
             let message = format!("The injection did not start within {}{cause}", plan.starting_deadline);
-            return self.finish(InjectionPhase::Failed, reason::STARTING_DEADLINE_EXCEEDED, &message);
+            return self.finish(InjectionPhase::Failed, Reason::StartingDeadlineExceeded, &message);
         }
         if let Some(cause) = &self.observations.kill_switch {
-            return self.set_message(reason::HALTED, cause);
+            return self.set_message(Reason::Halted, cause);
         }
         if self.waits_for_step() {
             return;
         }
         if let Some(cause) = &self.observations.yield_reason {
-            self.set_message(reason::CONFLICT, cause);
+            self.set_message(Reason::Conflict, cause);
             return self.effects.push(InjectionEffect::FindTargets);
         }
         match &self.observations.search {
@@ -203,14 +203,14 @@ impl InjectionMachine<'_> {
                 if let Some(entry) = journal.iter().find(|entry| would_change_nothing(entry)) {
                     let hint = explain_unchanged_target(&plan.fault);
                     let message = format!("The fault would not change {}{hint}", entry.target.title());
-                    return self.finish(InjectionPhase::Failed, reason::NO_CHANGE, &message);
+                    return self.finish(InjectionPhase::Failed, Reason::NoChange, &message);
                 }
                 if let Some(warning) = warning {
                     self.emit_event(ObjectEventType::Warning, event::MANAGED_BY_GITOPS, warning.clone());
                 }
                 if self.injection.spec.dry_run {
                     let message = "The API server accepted the fault in a dry run; no target was changed";
-                    return self.finish(InjectionPhase::Skipped, reason::DRY_RUN_SUCCEEDED, message);
+                    return self.finish(InjectionPhase::Skipped, Reason::DryRunSucceeded, message);
                 }
                 self.status.journal.clone_from(journal);
                 self.status.cluster.clone_from(&self.observations.cluster_id);
@@ -219,10 +219,10 @@ impl InjectionMachine<'_> {
                 self.status.phase = InjectionPhase::Injecting;
             }
             Some(TargetSearch::NoMatch { message }) => match plan.on_no_target {
-                NoTargetPolicy::Fail => self.finish(InjectionPhase::Failed, reason::NO_MATCHING_TARGET, message),
-                NoTargetPolicy::Skip => self.finish(InjectionPhase::Skipped, reason::NO_MATCHING_TARGET, message),
+                NoTargetPolicy::Fail => self.finish(InjectionPhase::Failed, Reason::NoMatchingTarget, message),
+                NoTargetPolicy::Skip => self.finish(InjectionPhase::Skipped, Reason::NoMatchingTarget, message),
                 NoTargetPolicy::Wait => {
-                    self.set_message(reason::NO_MATCHING_TARGET, message);
+                    self.set_message(Reason::NoMatchingTarget, message);
                     self.effects.push(InjectionEffect::FindTargets);
                 }
             },
@@ -246,13 +246,13 @@ impl InjectionMachine<'_> {
                 "Run {} has no active step for this injection; to inject the fault without the run, remove metadata.ownerReferences",
                 run.name
             );
-            self.set_waiting_message(reason::STEP_NOT_ACTIVE, &message);
+            self.set_waiting_message(&Reason::StepNotActive, &message);
         }
         !self.has_reached(self.now + STEP_CHECK_INTERVAL)
     }
 
     /// Records why the injection waits. Keeps a reason such as `PermissionDenied` during the brief wait after the operator restarts.
-    fn set_waiting_message(&mut self, reason: &str, message: &str) {
+    fn set_waiting_message(&mut self, reason: &Reason, message: &str) {
         if is_blocking(reason) || !self.is_blocked() {
             self.set_message(reason, message);
         }
@@ -264,13 +264,13 @@ impl InjectionMachine<'_> {
         // If the API server hangs, the search for targets has no result yet.
         let due_at = self.created_at().or(self.status.queued_at).max(self.injection.spec.start_at);
         if self.is_overdue(due_at, self.now) && !self.is_blocked() {
-            self.set_message(reason::SERVER_UNAVAILABLE, "the API server did not respond in time");
+            self.set_message(Reason::ServerUnavailable, "the API server did not respond in time");
         }
         if self.is_blocked() {
             self.status.failure_message = text::cut(&format!("{}: {}", self.status.reason, self.status.message), 1_024);
             message = format!("{message}; it was waiting because of {}", self.status.failure_message);
         }
-        self.finish(InjectionPhase::Skipped, reason::ABORTED, &message);
+        self.finish(InjectionPhase::Skipped, Reason::Aborted, &message);
     }
 
     fn created_at(&self) -> Option<DateTime<Utc>> {
@@ -286,7 +286,7 @@ impl InjectionMachine<'_> {
     fn report_missed_fault(&mut self) {
         let status = &self.status;
         let is_missed = |entry: &&JournalEntry| entry.injected_at.is_none() && entry.state != EntryState::TargetDeleted;
-        if status.termination_reason == reason::ABORTED
+        if status.termination_reason == Reason::Aborted
             && status.failure_message.is_empty()
             && !(self.is_drain() && status.injected_at.is_some())
             && self.is_overdue(status.journaled_at, status.revert_started_at.unwrap_or(self.now))
@@ -359,10 +359,10 @@ impl InjectionMachine<'_> {
             }
         }
         if let Some((reason, message)) = failure {
-            return self.start_reverting(&reason, Some(&message));
+            return self.start_reverting(reason, Some(&message));
         }
         if let Some(entry) = self.find_stuck_entry().filter(|_| self.is_aborted()) {
-            return self.start_reverting(reason::ABORTED, Some(&describe_missed_target(entry)));
+            return self.start_reverting(Reason::Aborted, Some(&describe_missed_target(entry)));
         }
         if self.revert_if_interrupted() {
             return;
@@ -384,7 +384,7 @@ impl InjectionMachine<'_> {
                         if entry.message.is_empty() { "the request has not finished" } else { &entry.message }
                     )
                 });
-            return self.start_reverting(reason::INJECTION_TIMEOUT, Some(&message));
+            return self.start_reverting(Reason::InjectionTimeout, Some(&message));
         }
         if !pending.is_empty() {
             // A replacement can be ready before the target has terminated.
@@ -425,7 +425,7 @@ impl InjectionMachine<'_> {
     /// Fails an aborted injection if its deletions or evictions were blocked, for example by a disruption budget. A drain that has
     /// recently evicted a pod is not blocked.
     fn report_blocked_deletion(&mut self) {
-        if self.status.termination_reason != reason::ABORTED || !self.status.failure_message.is_empty() {
+        if self.status.termination_reason != Reason::Aborted || !self.status.failure_message.is_empty() {
             return;
         }
         let recently = self.status.revert_started_at.unwrap_or(self.now) - USUAL_INJECT_TIME;
@@ -466,7 +466,7 @@ impl InjectionMachine<'_> {
         if let Some((by_client, message)) = self.find_end() {
             self.report_early_end(&message);
             if by_client {
-                return self.start_reverting(reason::TARGET_MODIFIED, None);
+                return self.start_reverting(Reason::TargetModified, None);
             }
         }
         if self.revert_if_interrupted() {
@@ -627,7 +627,7 @@ impl InjectionMachine<'_> {
         }
         if let Some(entry) = self.status.journal.iter().find(|entry| entry.state == EntryState::LeftBehind) {
             let message = format!("The fault remains on {}: {}", entry.target.title(), entry.message);
-            return self.finish(InjectionPhase::Failed, reason::LEFT_BEHIND, &message);
+            return self.finish(InjectionPhase::Failed, Reason::LeftBehind, &message);
         }
         self.status.reverted_at = Some(now);
         // An injection that ended early can have affected some of its targets.
@@ -645,7 +645,7 @@ impl InjectionMachine<'_> {
             && self.status.termination_reason.is_empty()
             && self.status.journal.iter().all(|entry| entry.state == EntryState::Superseded)
         {
-            self.status.termination_reason = reason::TARGET_MODIFIED.into();
+            self.status.termination_reason = Reason::TargetModified;
         }
         let ended_early = !self.status.termination_reason.is_empty();
         match self.plan {
@@ -690,8 +690,8 @@ impl InjectionMachine<'_> {
         reached
     }
 
-    fn set_message(&mut self, reason: &str, message: &str) {
-        self.status.reason = text::cut(reason, text::REASON);
+    fn set_message(&mut self, reason: impl Into<Reason>, message: &str) {
+        self.status.reason = reason.into();
         self.status.message = text::cut(message, 1_024);
     }
 
@@ -701,8 +701,8 @@ impl InjectionMachine<'_> {
 }
 
 /// Returns whether the reason of a pending injection is a problem, rather than a normal wait.
-fn is_blocking(reason: &str) -> bool {
-    ![reason::PENDING, reason::SCHEDULED, reason::STEP_NOT_ACTIVE].contains(&reason)
+fn is_blocking(reason: &Reason) -> bool {
+    ![Reason::Pending, Reason::Scheduled, Reason::StepNotActive].contains(reason)
 }
 
 fn describe_missed_target(entry: &JournalEntry) -> String {

@@ -18,8 +18,8 @@ use super::{Context, run};
 use crate::verdict::checks;
 use soak_analysis::load::{MAX_NAMES, OTHER, Tally};
 use soak_api::{
+    Reason,
     checkpoint::{Activation, LoadResults, LoadStatus, RunState, Slot, StepState},
-    names::reason,
 };
 use soak_expr::Condition;
 use soak_plan::{
@@ -160,7 +160,7 @@ fn advance_load(
         checks::add_load(plan, &load_plan.name, &added, at, status);
     }
     if let Some(failure) = failure {
-        run::terminate(status, reason::LOAD_FAILED, &format!("load {}: {}", load_plan.name, failure.message), context);
+        run::terminate(status, Reason::LoadFailed, &format!("load {}: {}", load_plan.name, failure.message), context);
     }
     if is_dropped && status.termination.is_some() && status.cycles.completed > 0 {
         checks::update_results(plan, status, context);
@@ -223,7 +223,7 @@ fn update_view(load: &LoadStatus, activation: &Activation, key: Option<&StepKey>
     } else if activation.is_ready {
         StepObservation::Running { since: None, message }
     } else {
-        StepObservation::Pending { reason: reason::STARTING.into(), message }
+        StepObservation::Pending { reason: Reason::Starting, message }
     };
     view.steps.extend(key.map(|key| (key.clone(), observation)));
 }

@@ -6,7 +6,7 @@ use chrono::{DateTime, TimeDelta};
 
 use super::{Decision, ticks::RECENT};
 use soak_analysis::load::Tick;
-use soak_api::{checkpoint::Failure, format, names::reason, text};
+use soak_api::{Reason, checkpoint::Failure, format, text};
 use soak_plan::WorkerState;
 
 /// Time after which a load fails if only failed requests have ended, in milliseconds.
@@ -53,11 +53,7 @@ impl Decision<'_, '_> {
             .is_some_and(|origin| has_workers && self.is_overdue(origin + self.step.timeout.as_chrono().max(needed)))
         {
             let message = format!("had not finished after {}", self.step.timeout);
-            self.activation.failure.get_or_insert(Failure {
-                reason: reason::TIMEOUT.into(),
-                message,
-                ..Failure::default()
-            });
+            self.activation.failure.get_or_insert(Failure { reason: Reason::Timeout, message, ..Failure::default() });
         }
     }
 
@@ -108,7 +104,7 @@ impl Decision<'_, '_> {
                 &format!("{missing} of {all} workers had not reported after {limit}; {cause}"),
                 text::MESSAGE,
             );
-            let reason = reason.unwrap_or_else(|| reason::TIMEOUT.into());
+            let reason = reason.unwrap_or_else(|| Reason::Timeout);
             self.activation.failure.get_or_insert(Failure { reason, message, transient: true, ..Failure::default() });
         }
     }

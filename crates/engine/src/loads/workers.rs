@@ -5,8 +5,9 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::{Decision, Demand, ticks::fresh};
 use crate::backoff;
 use soak_api::{
+    Reason,
     checkpoint::{Failure, Worker},
-    names::{event, reason},
+    names::event,
     text,
 };
 use soak_plan::{Effect, ObjectEventType, WorkerState, protocol::observations::CATCH_UP_TIME};
@@ -84,7 +85,7 @@ impl Decision<'_, '_> {
 
     /// Ends the load as failed.
     pub(super) fn fail(&mut self, message: &str) {
-        let failure = Failure { reason: reason::LOAD_FAILED.into(), message: message.into(), ..Failure::default() };
+        let failure = Failure { reason: Reason::LoadFailed, message: message.into(), ..Failure::default() };
         self.activation.failure.get_or_insert(failure);
     }
 

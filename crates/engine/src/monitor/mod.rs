@@ -19,12 +19,12 @@ use crate::{
 };
 use soak_analysis::{Bucket, Series};
 use soak_api::{
-    ConditionStatus, SoakRun,
+    ConditionStatus, Reason, SoakRun,
     checkpoint::{
         Alert, AlertState, Alerts, Failure, MAX_ALERTS, MonitorStatus, RECENT_ALERTS, RunState, SectionKind,
         SectionStatus,
     },
-    names::{condition_type, event, reason},
+    names::{condition_type, event},
     spec::monitor::AlertPolicy,
     text,
 };
@@ -100,7 +100,7 @@ fn samples_until(
 pub fn observed_until(status: &RunState) -> BTreeMap<String, DateTime<Utc>> {
     let until = |monitor: &MonitorStatus| {
         let alerts = status.alerts.iter().flat_map(|it| &it.items).filter(|alert| alert.monitor == monitor.name);
-        let failure = alerts.clone().find(|it| it.alert == reason::MONITOR_FAILED && it.resolved_at.is_none());
+        let failure = alerts.clone().find(|it| it.alert == Reason::MonitorFailed.as_str() && it.resolved_at.is_none());
         // The samples can end one interval before an alert was resolved.
         let stored = alerts.filter_map(|alert| alert.resolved_at).chain(monitor.series_end).max();
         let latest = failure.map(|alert| alert.since).or(stored)?;
@@ -162,7 +162,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     if let Some(alert) = aborting
         && status.termination.is_none()
     {
-        run::terminate(status, reason::ABORTED, &describe_alert(alert), context);
+        run::terminate(status, Reason::Aborted, &describe_alert(alert), context);
     }
     // An alert that has fired for an ended condition must be resolved before the next cycle starts.
     for (monitor, observation) in observed.filter(|(_, it)| !it.ended_conditions.is_empty()) {
@@ -383,7 +383,7 @@ fn update_alert(
 fn is_due(monitor: &str, cluster: &str, rule: &RulePlan, since: DateTime<Utc>, context: &mut Context<'_>) -> bool {
     // The condition may have ended since the last evaluation. A failed monitor is already evaluated again after its interval.
     let due_at = since + rule.hold_duration.as_chrono();
-    let is_confirmed = rule.hold_duration.is_zero() || rule.name == reason::MONITOR_FAILED;
+    let is_confirmed = rule.hold_duration.is_zero() || rule.name == Reason::MonitorFailed.as_str();
     context.has_reached(due_at)
         && (is_confirmed
             || context.observations.unreachable_cluster(cluster).is_none()
@@ -431,7 +431,7 @@ fn importance(alert: &Alert, list: &[Alert]) -> Importance {
     let is_unique = similar.all(|it| std::ptr::eq(it, alert));
     // A resolved alert can still fail its cycle. A pending alert fires on time even if it is not in the list.
     let affects_verdict = *policy != AlertPolicy::Record && *state != AlertState::Pending
-        || rule == reason::MONITOR_FAILED && *state == AlertState::Firing;
+        || rule == Reason::MonitorFailed.as_str() && *state == AlertState::Firing;
     Importance { is_unique, affects_verdict, policy: *policy, is_unresolved: *state != AlertState::Resolved }
 }
 
@@ -496,7 +496,7 @@ fn failed_milliseconds(alerts: &Alerts, monitor: &str, period: Range<DateTime<Ut
 }
 
 fn latest_failure<'a>(alerts: &'a Alerts, monitor: &str) -> Option<&'a Alert> {
-    alerts.items.iter().rfind(|alert| alert.monitor == monitor && alert.alert == reason::MONITOR_FAILED)
+    alerts.items.iter().rfind(|alert| alert.monitor == monitor && alert.alert == Reason::MonitorFailed.as_str())
 }
 
 /// Returns the start of the current failure of a monitor.
@@ -528,13 +528,13 @@ fn update_summary(alerts: &mut Alerts) {
 }
 
 /// Returns type, status, reason and message of the condition `Alerting`.
-pub(super) fn condition(alerts: &Alerts) -> (&'static str, ConditionStatus, &'static str, String) {
+pub(super) fn condition(alerts: &Alerts) -> (&'static str, ConditionStatus, Reason, String) {
     let first = alerts.items.iter().find(|alert| alert.state == AlertState::Firing);
     let message =
         first.map_or_else(|| alerts.summary.clone(), |alert| format!("{}. {}", alerts.summary, describe_alert(alert)));
     match first {
-        Some(_) => (condition_type::ALERTING, ConditionStatus::True, reason::ALERT_FIRING, message),
-        None => (condition_type::ALERTING, ConditionStatus::False, reason::NO_ALERTS_FIRING, message),
+        Some(_) => (condition_type::ALERTING, ConditionStatus::True, Reason::AlertFiring, message),
+        None => (condition_type::ALERTING, ConditionStatus::False, Reason::NoAlertsFiring, message),
     }
 }
 
@@ -562,7 +562,7 @@ pub(super) fn cycle_failure(
         .iter()
         .find(|alert| policies.contains(&alert.policy) && was_firing_during(alert, section.started_at, now))?;
     Some(Failure {
-        reason: reason::ALERT_FIRING.into(),
+        reason: Reason::AlertFiring,
         message: text::cut(&describe_alert(alert), text::MESSAGE),
         injection: faults::find_active(plan, section, alert.since, alert.since),
         ..Failure::default()
@@ -668,13 +668,13 @@ pub(super) fn find_failure<'a>(
     section: &SectionContext<'_>,
     conditions: &(impl Iterator<Item = &'a Condition> + Clone),
     context: &Context<'_>,
-) -> Option<(&'static str, String)> {
+) -> Option<(Reason, String)> {
     section.monitors.iter().filter(|it| is_watched_for(it, conditions)).find_map(|monitor| {
         let observation = context.observations.monitors.get(&monitor.name)?;
         let (_, cause) = observation.error.as_ref()?;
         let cluster = resolve_cluster(monitor, section.roles).unwrap_or_default();
         let is_unreachable = observation.has_outage || context.observations.unreachable_cluster(&cluster).is_some();
-        let reason = if is_unreachable { reason::CLUSTER_UNREACHABLE } else { reason::MONITOR_FAILED };
+        let reason = if is_unreachable { Reason::ClusterUnreachable } else { Reason::MonitorFailed };
         Some((reason, format!("monitor {} can't be evaluated: {cause}", monitor.name)))
     })
 }

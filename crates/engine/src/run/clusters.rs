@@ -6,8 +6,9 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::{Context, monitor};
 use soak_api::{
+    Reason,
     checkpoint::{ClusterStatus, Outcome, RunState, is_same_cluster},
-    names::{event, reason},
+    names::event,
     spec::cluster::RoleSwapPolicy,
     text,
 };
@@ -77,13 +78,13 @@ pub(crate) fn update_status(plan: &Plan, status: &mut RunState, context: &mut Co
     for cluster in &plan.clusters.items {
         let Some(observation) = context.observations.clusters.get(&cluster.name) else { continue };
         // After a restart of the operator, the status remains until the cluster responds.
-        if observation.reason == reason::CONNECTING && status.clusters.iter().any(|old| old.name == cluster.name) {
+        if observation.reason == Reason::Connecting && status.clusters.iter().any(|old| old.name == cluster.name) {
             continue;
         }
         let new = ClusterStatus {
             name: cluster.name.clone(),
             reachable: observation.reachable,
-            reason: text::cut(&observation.reason, text::REASON),
+            reason: observation.reason.clone(),
             message: text::cut(&observation.message, text::MESSAGE),
             version: observation.version.clone().map(|version| text::cut(&version, text::REASON)),
             latency_milliseconds: observation.latency_milliseconds,

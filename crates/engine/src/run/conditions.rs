@@ -5,9 +5,9 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::{hold, objects, records};
 use crate::{Context, loads, monitor, set_condition, verdict};
 use soak_api::{
-    ConditionStatus,
+    ConditionStatus, Reason,
     checkpoint::{ClusterStatus, RunPhase, RunState, SectionKind, SectionStatus, StepState},
-    names::{condition_type, reason},
+    names::condition_type,
     text,
 };
 use soak_plan::{Observations, Plan, RecordObservation};
@@ -22,26 +22,25 @@ pub(crate) fn update(plan: Option<&Plan>, status: &mut RunState, context: &mut C
     status.current_step = status.current_section.as_ref().map(position).unwrap_or_default();
     (status.reason, status.message) = reason_and_message(plan, status, context);
     let (reason, message) = (status.reason.clone(), status.message.clone());
-    let mut new =
-        run_conditions(status).map(|(type_, value)| (type_, value, reason.as_str(), message.clone())).to_vec();
+    let mut new = run_conditions(status).map(|(type_, value)| (type_, value, reason.clone(), message.clone())).to_vec();
     let blocked = blocked_since(plan, status, context).filter(|(since, _)| context.has_reached(*since + STALLED_AFTER));
     if let (Some((_, reason)), Some(stalled)) = (&blocked, new.iter_mut().find(|it| it.0 == condition_type::STALLED)) {
-        (stalled.1, stalled.2) = (ConditionStatus::True, reason.as_str());
+        (stalled.1, stalled.2) = (ConditionStatus::True, reason.clone());
     }
     new.extend(status.alerts.as_ref().map(monitor::condition));
     new.extend(plan.and_then(|plan| records::condition(plan, status, context)));
     for (type_, value, reason, message) in new {
         let generation = status.observed_generation;
-        set_condition(&mut status.conditions, type_, value, reason, &message, generation, context.now);
+        set_condition(&mut status.conditions, type_, value, &reason, &message, generation, context.now);
     }
 }
 
 /// Reports that only a newer version of the operator can continue the run. Nothing else changes.
 pub(crate) fn require_upgrade(status: &mut RunState, context: &Context<'_>) {
-    let (type_, reason) = (condition_type::STALLED, reason::CHECKPOINT_NEWER);
+    let (type_, reason) = (condition_type::STALLED, Reason::CheckpointNewer);
     let message = "A newer version of the operator has started this run; upgrade the operator to continue it";
     let generation = context.run.metadata.generation.unwrap_or(0);
-    set_condition(&mut status.conditions, type_, ConditionStatus::True, reason, message, generation, context.now);
+    set_condition(&mut status.conditions, type_, ConditionStatus::True, &reason, message, generation, context.now);
 }
 
 fn run_conditions(status: &RunState) -> [(&'static str, ConditionStatus); 4] {
@@ -61,35 +60,35 @@ fn run_conditions(status: &RunState) -> [(&'static str, ConditionStatus); 4] {
 
 /// Returns whether a run that is not validated yet waits for a change by a user.
 fn is_blocked(status: &RunState) -> bool {
-    ![reason::VALIDATING, reason::SUSPENDED].contains(&status.reason.as_str())
+    ![Reason::Validating, Reason::Suspended].contains(&status.reason)
 }
 
 /// Returns the time since which a started run makes no progress, and the reason, if a user may have to act.
-fn blocked_since(plan: Option<&Plan>, status: &RunState, context: &Context<'_>) -> Option<(DateTime<Utc>, String)> {
+fn blocked_since(plan: Option<&Plan>, status: &RunState, context: &Context<'_>) -> Option<(DateTime<Utc>, Reason)> {
     if status.phase.is_final() || status.suspended_at.is_some() {
         return None;
     }
     let is_failing = |record: &RecordObservation| matches!(record, RecordObservation::Failing { .. });
     let Some(section) = &status.current_section else {
         let ended_at = status.termination.as_ref().filter(|_| is_failing(&context.observations.summary))?.at;
-        return Some((ended_at, reason::INFRASTRUCTURE_ERROR.into()));
+        return Some((ended_at, Reason::InfrastructureError));
     };
     if section.outcome.is_some() {
         let is_current = context.observations.record_section == (section.section, section.cycle);
         let is_blocked = (is_current && is_failing(&context.observations.record))
             || plan.is_some_and(|plan| records::is_paused(plan, status));
-        return section.finished_at.filter(|_| is_blocked).map(|at| (at, reason::INFRASTRUCTURE_ERROR.into()));
+        return section.finished_at.filter(|_| is_blocked).map(|at| (at, Reason::InfrastructureError));
     }
     let steps = &section.phases.last()?.steps;
     let waiting = steps.iter().filter(|step| !step.state.is_final());
     let waiting = waiting.filter_map(|step| Some((step.blocked_at?, step.reason.clone()))).min();
     waiting.or_else(|| {
         let cluster = unreachable_cluster(plan, status, section)?.1;
-        Some((cluster.last_transition_time?, reason::CLUSTER_UNREACHABLE.into()))
+        Some((cluster.last_transition_time?, Reason::ClusterUnreachable))
     })
 }
 
-fn reason_and_message(plan: Option<&Plan>, status: &RunState, context: &Context<'_>) -> (String, String) {
+fn reason_and_message(plan: Option<&Plan>, status: &RunState, context: &Context<'_>) -> (Reason, String) {
     if status.phase.is_final() {
         return verdict::final_message(status);
     }
@@ -105,28 +104,26 @@ fn reason_and_message(plan: Option<&Plan>, status: &RunState, context: &Context<
         return (termination.reason.clone(), text::cut(&format!("Finishing: {}{summary}", termination.message), 1_024));
     }
     if let Some(message) = hold::describe(status, context.run) {
-        return (reason::HELD_ON_FAILURE.into(), message);
+        return (Reason::HeldOnFailure, message);
     }
     if status.suspended_at.is_some() {
-        return (reason::SUSPENDED.into(), "No new steps start until spec.suspend is unset".into());
+        return (Reason::Suspended, "No new steps start until spec.suspend is unset".into());
     }
     match status.phase {
         RunPhase::Pending | RunPhase::Validating => match &context.observations.validation {
-            Some(soak_plan::Validation::NotYet { reason, message }) => {
-                (text::cut(reason, text::REASON), text::cut(message, 1_024))
-            }
+            Some(soak_plan::Validation::NotYet { reason, message }) => (reason.clone(), text::cut(message, 1_024)),
             _ if status.validated => match objects::earlier_pod(status, context) {
                 Some(pod) => (
-                    reason::WAITING_FOR_PODS.into(),
+                    Reason::WaitingForPods,
                     format!("Waiting for pod {} of the previous run attempt to terminate", pod.name),
                 ),
-                None => (reason::WAITING_FOR_MUTEX.into(), describe_mutex_wait(status)),
+                None => (Reason::WaitingForMutex, describe_mutex_wait(status)),
             },
-            _ => (reason::VALIDATING.into(), "Validating the spec with a server-side dry run".into()),
+            _ => (Reason::Validating, "Validating the spec with a server-side dry run".into()),
         },
         _ => {
             let deletion = objects::describe_slow_deletion(status, context);
-            (reason::RUNNING.into(), deletion.unwrap_or_else(|| describe_activity(plan, status, context.observations)))
+            (Reason::Running, deletion.unwrap_or_else(|| describe_activity(plan, status, context.observations)))
         }
     }
 }
@@ -181,7 +178,7 @@ fn describe_active_step(plan: Option<&Plan>, status: &RunState, section: &Sectio
         let mut steps = section.phases.last()?.steps.iter();
         let step = steps.find(|step| !step.message.is_empty() && !step.state.is_final())?;
         let state = match step.state {
-            _ if step.blocked_at.is_some() || step.reason == reason::SERVER_UNAVAILABLE => "is waiting",
+            _ if step.blocked_at.is_some() || step.reason == Reason::ServerUnavailable => "is waiting",
             StepState::Waiting => "is waiting for a retry",
             _ => "is active",
         };
@@ -192,7 +189,7 @@ fn describe_active_step(plan: Option<&Plan>, status: &RunState, section: &Sectio
 /// Describes a running step whose cluster does not respond. The last observation of the step may be outdated.
 fn describe_unreachable_step(plan: Option<&Plan>, status: &RunState, section: &SectionStatus) -> Option<String> {
     let (step, cluster) = unreachable_cluster(plan, status, section)?;
-    let cause = if cluster.message.is_empty() { &cluster.reason } else { &cluster.message };
+    let cause = if cluster.message.is_empty() { cluster.reason.as_str() } else { &cluster.message };
     Some(format!("Step {step} can't be observed, because cluster {} is unreachable: {cause}", cluster.name))
 }
 
@@ -258,8 +255,8 @@ mod tests {
         let missing = "PermissionDenied";
         assert_eq!(stalled(RunPhase::Validating, missing, false), ConditionStatus::True);
         assert_eq!(stalled(RunPhase::Validating, missing, true), ConditionStatus::False);
-        assert_eq!(stalled(RunPhase::Validating, reason::VALIDATING, false), ConditionStatus::False);
-        assert_eq!(stalled(RunPhase::Validating, reason::SUSPENDED, false), ConditionStatus::False);
+        assert_eq!(stalled(RunPhase::Validating, "Validating", false), ConditionStatus::False);
+        assert_eq!(stalled(RunPhase::Validating, "Suspended", false), ConditionStatus::False);
         assert_eq!(stalled(RunPhase::Failed, missing, false), ConditionStatus::True);
         assert_eq!(stalled(RunPhase::Aborted, missing, false), ConditionStatus::False);
         assert_eq!(stalled(RunPhase::Succeeded, "CriteriaMet", true), ConditionStatus::False);

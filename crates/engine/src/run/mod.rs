@@ -30,8 +30,9 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::{Context, loads, monitor, verdict};
 use crate::{time::clock_skew, verdict::checks};
 use soak_api::{
+    Reason,
     checkpoint::{MutexStatus, RunPhase, RunState, SectionKind, Termination},
-    names::{self, condition_type, event, reason},
+    names::{self, condition_type, event},
     spec::{soakrun::SuspendedTimePolicy, step::DeleteAfter},
     text,
 };
@@ -106,7 +107,7 @@ pub(super) fn reject_spec(error: &PlanError, status: &mut RunState, context: &mu
         return;
     }
     if status.termination.is_none() {
-        terminate(status, reason::INVALID_SPEC, &error.to_string(), context);
+        terminate(status, Reason::InvalidSpec, &error.to_string(), context);
     }
     finish(RunPhase::Failed, status, context);
     objects::delete_obsolete_pods(status, context);
@@ -126,7 +127,7 @@ pub(super) fn wait_for_template(missing: &ObjectEvent, status: &mut RunState, co
     check_interruption("", status, context);
     if status.termination.is_some() {
         store_summary_and_finish(status, context);
-    } else if !has_waited_too_long(&missing.reason, &missing.message, status, context) {
+    } else if !has_waited_too_long(&missing.reason.as_str().into(), &missing.message, status, context) {
         context.wake(context.now + TEMPLATE_CHECK_INTERVAL);
     }
     conditions::update(None, status, context);
@@ -140,7 +141,7 @@ pub(super) fn fail_unreadable(status: &mut RunState, context: &mut Context<'_>) 
         "status.checkpoint is missing or damaged, so the run can't continue and its cleanup did not run; list the objects that its \
          steps may have left with the label selector {label}={uid}"
     );
-    terminate(status, reason::CHECKPOINT_UNREADABLE, &message, context);
+    terminate(status, Reason::CheckpointUnreadable, &message, context);
     finish(RunPhase::Failed, status, context);
     objects::delete_obsolete_pods(status, context);
     conditions::update(None, status, context);
@@ -332,7 +333,7 @@ fn check_active_deadline(plan: &Plan, status: &mut RunState, context: &mut Conte
         && context.has_reached(deadline)
     {
         let message = format!("the run was active for longer than its activeDeadline of {limit}");
-        terminate(status, reason::DEADLINE_EXCEEDED, &message, context);
+        terminate(status, Reason::DeadlineExceeded, &message, context);
     }
 }
 
@@ -355,21 +356,21 @@ fn excluded_time(status: &RunState, context: &Context<'_>) -> TimeDelta {
 /// Ends the run if it was deleted or aborted, or if its spec has changed.
 fn check_interruption(digest: &str, status: &mut RunState, context: &mut Context<'_>) {
     if context.is_deleting() {
-        terminate(status, reason::DELETED, "the run was deleted before it finished", context);
+        terminate(status, Reason::Deleted, "the run was deleted before it finished", context);
     } else if context.run.spec.abort {
-        terminate(status, reason::ABORTED, "spec.abort was set", context);
+        terminate(status, Reason::Aborted, "spec.abort was set", context);
     } else if status.spec_digest != digest
         || context.observations.spec_changed
         || status.rerun_token != context.run.spec.rerun_token
     {
         let (reason, message) = if status.rerun_token == context.run.spec.rerun_token {
             (
-                reason::SPEC_CHANGED,
+                Reason::SpecChanged,
                 "the spec was changed while the run was active; to start a new run attempt with the new spec, change spec.rerunToken",
             )
         } else {
             (
-                reason::ABORTED,
+                Reason::Aborted,
                 "spec.rerunToken was changed while the run was active; a new run attempt starts with the current spec",
             )
         };
@@ -389,7 +390,7 @@ fn validate(status: &mut RunState, context: &mut Context<'_>) {
             if context.run.spec.dry_run {
                 terminate(
                     status,
-                    reason::DRY_RUN_SUCCEEDED,
+                    Reason::DryRunSucceeded,
                     "the API server accepted all objects in a dry run; no steps were started",
                     context,
                 );
@@ -397,7 +398,7 @@ fn validate(status: &mut RunState, context: &mut Context<'_>) {
             }
         }
         Some(Validation::Invalid { reason, message }) => {
-            terminate(status, &reason, &message, context);
+            terminate(status, reason, &message, context);
             finish(RunPhase::Failed, status, context);
         }
         Some(Validation::NotYet { reason, message }) => {
@@ -409,7 +410,7 @@ fn validate(status: &mut RunState, context: &mut Context<'_>) {
 }
 
 /// Returns whether the run has waited too long for a missing object or permission. In this case, the run fails.
-fn has_waited_too_long(reason: &str, message: &str, status: &mut RunState, context: &mut Context<'_>) -> bool {
+fn has_waited_too_long(reason: &Reason, message: &str, status: &mut RunState, context: &mut Context<'_>) -> bool {
     let since = status.queued_at.unwrap_or(context.now);
     let is_overdue = context.has_reached(since + VALIDATION_TIMEOUT);
     if is_overdue {
@@ -422,19 +423,19 @@ fn has_waited_too_long(reason: &str, message: &str, status: &mut RunState, conte
 /// Ends the run after its last cycle, after its duration, when the failure policy is exceeded or when its verdict is settled.
 fn check_completion(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     if let Some(message) = status.alerts.as_ref().and_then(|alerts| alerts.failure.clone()) {
-        return terminate(status, reason::ALERT_FIRING, &message, context);
+        return terminate(status, Reason::AlertFiring, &message, context);
     }
     let counts = &status.cycles;
     let policy = &plan.failure_policy;
     if (policy.stop_on_failure && counts.failed > 0) || policy.max_failures.is_some_and(|max| counts.failed > max) {
         let (failed, all, last) = (counts.failed, counts.completed, verdict::describe_last_failure(status));
         let message = format!("{failed} of {all} cycles failed, which exceeds the failure policy{last}");
-        return terminate(status, reason::FAILURE_POLICY_EXCEEDED, &message, context);
+        return terminate(status, Reason::FailurePolicyExceeded, &message, context);
     }
     if policy.max_consecutive_failures.is_some_and(|max| counts.consecutive_failures > max) {
         let (failed, last) = (counts.consecutive_failures, verdict::describe_last_failure(status));
         let message = format!("{failed} consecutive cycles failed, which exceeds the failure policy{last}");
-        return terminate(status, reason::FAILURE_POLICY_EXCEEDED, &message, context);
+        return terminate(status, Reason::FailurePolicyExceeded, &message, context);
     }
     // The time after the last cycle does not count, because a user may repair the environment while the run is suspended.
     let last_end = status
@@ -450,7 +451,7 @@ fn check_completion(plan: &Plan, status: &mut RunState, context: &mut Context<'_
             counts.completed,
             verdict::describe_last_failure(status)
         );
-        return terminate(status, reason::INFRASTRUCTURE_ERROR, &message, context);
+        return terminate(status, Reason::InfrastructureError, &message, context);
     }
     let is_complete = plan.cycles.is_some_and(|cycles| counts.completed >= cycles);
     let is_expired = !is_complete
@@ -491,13 +492,10 @@ fn start_next_cycle(plan: &Plan, status: &mut RunState, context: &mut Context<'_
 }
 
 /// Sets the reason for which the run ends, unless the run has one already.
-pub(super) fn terminate(status: &mut RunState, reason: &str, message: &str, context: &Context<'_>) {
+pub(super) fn terminate(status: &mut RunState, reason: impl Into<Reason>, message: &str, context: &Context<'_>) {
     if status.termination.is_none() {
-        status.termination = Some(Termination {
-            reason: text::cut(reason, text::REASON),
-            message: text::cut(message, 1_024),
-            at: context.now,
-        });
+        status.termination =
+            Some(Termination { reason: reason.into(), message: text::cut(message, 1_024), at: context.now });
     }
 }
 
@@ -513,7 +511,7 @@ fn store_summary_and_finish(status: &mut RunState, context: &mut Context<'_>) {
             status.records.pending_upload.len()
         );
         status.termination = Some(Termination {
-            reason: reason::INFRASTRUCTURE_ERROR.into(),
+            reason: Reason::InfrastructureError,
             message: text::cut(&message, 1_024),
             at: context.now,
         });
@@ -524,12 +522,12 @@ fn store_summary_and_finish(status: &mut RunState, context: &mut Context<'_>) {
                 // A run without a stored summary must not succeed. While its namespace is being deleted, the API server rejects the
                 // summary, so the deletion must not wait for it.
                 let (reason, error) = if context.is_deleting() {
-                    (reason::DELETED, "the run was deleted before its summary could be stored")
+                    (Reason::Deleted, "the run was deleted before its summary could be stored")
                 } else {
-                    (reason::INFRASTRUCTURE_ERROR, "the summary could not be stored for one hour")
+                    (Reason::InfrastructureError, "the summary could not be stored for one hour")
                 };
                 status.termination = Some(Termination {
-                    reason: reason.into(),
+                    reason,
                     message: text::cut(&format!("{error}: {message}"), 1_024),
                     at: context.now,
                 });

@@ -9,11 +9,12 @@ use chrono::TimeDelta;
 
 use crate::{Context, monitor, verdict};
 use soak_api::{
+    Reason,
     checkpoint::{
         Notification, NotificationKind, NotificationState, Outcome, RecordRef, RunPhase, RunState, SectionKind,
         TrackedObject,
     },
-    names::{event, reason},
+    names::event,
     spec::monitor::Severity,
     text,
 };
@@ -114,12 +115,12 @@ fn release(is_final: bool, state: &mut NotificationState, context: &mut Context<
 
 /// Returns the notifications about the changes between two statuses of a run attempt.
 fn find_new(before: &RunState, status: &RunState, context: &Context<'_>) -> Vec<Notification> {
-    let new = |kind, severity, reason: &str, message: &str| Notification {
+    let new = |kind, severity, reason, message: &str| Notification {
         id: String::new(),
         kind,
         at: context.now,
         severity,
-        reason: reason.to_owned(),
+        reason,
         message: text::cut(message, MAX_MESSAGE),
         subject: String::new(),
         record: status.current_section.as_ref().map(|it| RecordRef { section: it.section, cycle: it.cycle }),
@@ -138,7 +139,7 @@ fn find_new(before: &RunState, status: &RunState, context: &Context<'_>) -> Vec<
             let subject = format!("{}/{}", alert.monitor, alert.alert);
             found.push(Notification {
                 subject,
-                ..new(NotificationKind::AlertFiring, alert.severity, reason::ALERT_FIRING, &message)
+                ..new(NotificationKind::AlertFiring, alert.severity, Reason::AlertFiring, &message)
             });
         }
     }
@@ -147,7 +148,7 @@ fn find_new(before: &RunState, status: &RunState, context: &Context<'_>) -> Vec<
     for (subject, message) in remaining_faults(status).into_iter().chain(abandoned) {
         if !known_faults.contains_key(&subject) {
             let kind = NotificationKind::FaultNotReverted;
-            found.push(Notification { subject, ..new(kind, Severity::Critical, reason::LEFT_BEHIND, &message) });
+            found.push(Notification { subject, ..new(kind, Severity::Critical, Reason::LeftBehind, &message) });
         }
     }
     let cycle = status.recent_cycles.last().filter(|_| status.cycles.completed > before.cycles.completed);
@@ -155,7 +156,7 @@ fn find_new(before: &RunState, status: &RunState, context: &Context<'_>) -> Vec<
         let record = Some(RecordRef { section: SectionKind::Cycle, cycle: cycle.number });
         let failures = before.cycles.consecutive_failures;
         if cycle.outcome == Outcome::Failed && failures == 0 {
-            let reason = cycle.reason.split(": ").next().unwrap_or_default();
+            let reason = cycle.failure().unwrap_or_default().0;
             let message = format!("Cycle {} failed: {}", cycle.number, cycle.reason);
             let kind = NotificationKind::CycleFailed;
             found.push(Notification { record, ..new(kind, Severity::Warning, reason, &message) });
@@ -163,7 +164,7 @@ fn find_new(before: &RunState, status: &RunState, context: &Context<'_>) -> Vec<
             let failed = if failures == 1 { "one failed cycle".into() } else { format!("{failures} failed cycles") };
             let message = format!("Cycle {} succeeded after {failed}", cycle.number);
             let kind = NotificationKind::Recovered;
-            found.push(Notification { record, ..new(kind, Severity::Info, event::CYCLE_SUCCEEDED, &message) });
+            found.push(Notification { record, ..new(kind, Severity::Info, event::CYCLE_SUCCEEDED.into(), &message) });
         }
     }
     if status.phase.is_final() {
@@ -175,17 +176,17 @@ fn find_new(before: &RunState, status: &RunState, context: &Context<'_>) -> Vec<
         };
         let message = format!("Run finished as {}: {message}", status.phase.as_str());
         let record = failed_section(&reason, status);
-        found.push(Notification { record, ..new(NotificationKind::RunFinished, severity, &reason, &message) });
+        found.push(Notification { record, ..new(NotificationKind::RunFinished, severity, reason, &message) });
     }
     found
 }
 
 /// Returns the section whose failure explains the verdict with this reason.
-fn failed_section(reason: &str, status: &RunState) -> Option<RecordRef> {
+fn failed_section(reason: &Reason, status: &RunState) -> Option<RecordRef> {
     match reason {
         _ if status.phase == RunPhase::Succeeded => None,
-        reason::SETUP_FAILED => Some(RecordRef { section: SectionKind::Setup, cycle: 0 }),
-        reason::CLEANUP_FAILED => Some(RecordRef { section: SectionKind::Cleanup, cycle: 0 }),
+        Reason::SetupFailed => Some(RecordRef { section: SectionKind::Setup, cycle: 0 }),
+        Reason::CleanupFailed => Some(RecordRef { section: SectionKind::Cleanup, cycle: 0 }),
         _ => {
             let last = status.recent_cycles.iter().rfind(|cycle| cycle.outcome == Outcome::Failed)?;
             Some(RecordRef { section: SectionKind::Cycle, cycle: last.number })
@@ -197,7 +198,7 @@ fn failed_section(reason: &str, status: &RunState) -> Option<RecordRef> {
 fn remaining_faults(status: &RunState) -> BTreeMap<String, String> {
     let phases = status.current_section.iter().flat_map(|section| &section.phases);
     let steps = phases.flat_map(|phase| phase.steps.iter().map(move |step| (&phase.name, step)));
-    let remaining = steps.filter(|(_, step)| step.reason == reason::LEFT_BEHIND);
+    let remaining = steps.filter(|(_, step)| step.reason == Reason::LeftBehind);
     remaining.map(|(phase, step)| (format!("{phase}/{}", step.name), step.message.clone())).collect()
 }
 

@@ -6,11 +6,12 @@ use serde_json::{Value, json};
 use super::step::StepInput;
 use crate::Context;
 use soak_api::{
+    Reason,
     checkpoint::{
         ClusterStatus, MAX_TRACKED_OBJECTS, MAX_UNREVERTED_INJECTIONS, RunPhase, RunState, SectionKind, StepStatus,
         TrackedObject,
     },
-    names::{event, reason},
+    names::event,
     spec::step::{CreatedObject, DeleteAfter},
     text,
 };
@@ -49,7 +50,7 @@ pub(crate) fn keep_unreverted_injections(status: &mut RunState, context: &Contex
     let [run, uid] = [&metadata.name, &metadata.uid].map(|it| it.as_deref().unwrap_or_default());
     for (key, observation) in &context.observations.steps {
         if let StepObservation::Finished(result) = observation
-            && result.failure.as_ref().is_some_and(|failure| failure.reason == reason::LEFT_BEHIND)
+            && result.failure.as_ref().is_some_and(|failure| failure.reason == Reason::LeftBehind)
             && status.unreverted_injections.len() < MAX_UNREVERTED_INJECTIONS
         {
             let name = attempt_name(run, uid, key);

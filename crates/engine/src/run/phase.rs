@@ -10,8 +10,8 @@ use super::{
 };
 use crate::{Context, monitor, time::delays, verdict::faults};
 use soak_api::{
+    Reason,
     checkpoint::{Failure, Outcome, PhaseStatus, StepState, StepStatus, TrackedObject},
-    names::reason,
     spec::step::{Runner, StopBehavior},
 };
 use soak_expr::{ExprError, Scope};
@@ -238,7 +238,7 @@ fn is_phase_wanted(
     let result = match monitor::find_failure(section, &std::iter::once(when), context) {
         Some(failure) => Err(failure),
         None => {
-            when.evaluate(section.scope).map_err(|error| (reason::INVALID_EXPRESSION, explain(&error, section.scope)))
+            when.evaluate(section.scope).map_err(|error| (Reason::InvalidExpression, explain(&error, section.scope)))
         }
     };
     match result {
@@ -248,8 +248,7 @@ fn is_phase_wanted(
             finish(plan, phase, Outcome::Succeeded, context);
         }
         Err((reason, problem)) => {
-            phase.failure =
-                Some(Failure { reason: reason.into(), message: format!("when: {problem}"), ..Failure::default() });
+            phase.failure = Some(Failure { reason, message: format!("when: {problem}"), ..Failure::default() });
             plan.rules.classify_unclassified(phase.failure.as_mut());
         }
     }
@@ -328,7 +327,7 @@ fn is_wanted(step_plan: &StepPlan, status: &mut StepStatus, scope: &Scope, conte
             }
             Err(error) => {
                 let message = format!("when: {}", explain(&error, scope));
-                step::fail(status, reason::INVALID_EXPRESSION, &message, context.now);
+                step::fail(status, Reason::InvalidExpression, &message, context.now);
                 return false;
             }
         }
@@ -384,7 +383,7 @@ fn find_late_retries(plan: &PhasePlan, steps: &[StepStatus]) -> Vec<usize> {
 fn failure_of_late_retry(plan: &PhasePlan, steps: &[StepStatus]) -> Option<Failure> {
     let index = find_late_retries(plan, steps).into_iter().find(|index| !plan.steps[*index].continue_on_failure)?;
     let step = &steps[index];
-    let failed = step.previous_attempts.iter().rfind(|attempt| attempt.reason != reason::ATTEMPT_LOST)?;
+    let failed = step.previous_attempts.iter().rfind(|attempt| attempt.reason != Reason::AttemptLost)?;
     let message =
         format!("step {}: {}; the other steps finished before its retry was ready", step.name, failed.message);
     let mut failure = Failure {
@@ -478,7 +477,7 @@ pub(crate) fn timeout_failure(message: &str, phase: Option<&PhaseStatus>, contex
     let had_outage = was_down || !is_outage && phase.is_some_and(|it| it.had_outage);
     let note = if had_outage { OUTAGE_NOTE } else { "" };
     Failure {
-        reason: if is_outage { reason::CLUSTER_UNREACHABLE } else { reason::TIMEOUT }.into(),
+        reason: if is_outage { Reason::ClusterUnreachable } else { Reason::Timeout },
         message: soak_api::text::cut(&format!("{message}{note}{cause}"), soak_api::text::MESSAGE),
         transient: is_outage,
         ..Failure::default()
@@ -522,7 +521,7 @@ fn find_blocker(phase: &PhaseStatus, context: &Context<'_>) -> Option<Blocker> {
     blocker.or_else(|| ready.min_by_key(|blocker| !blocker.is_outage)).or_else(|| {
         // The phase waits for its retry.
         let failure = phase.failure.as_ref()?;
-        Some(Blocker { message: failure.message.clone(), is_outage: failure.reason == reason::CLUSTER_UNREACHABLE })
+        Some(Blocker { message: failure.message.clone(), is_outage: failure.reason == Reason::ClusterUnreachable })
     })
 }
 
@@ -540,7 +539,7 @@ fn find_late_result(step: &StepStatus, context: &Context<'_>) -> Option<Blocker>
 
 /// Returns the failure of a step with the name of the step in its message.
 fn failure_of_step(status: &StepStatus, phase: &PhaseStatus) -> Failure {
-    let note = if phase.had_outage && status.reason == reason::TIMEOUT { OUTAGE_NOTE } else { "" };
+    let note = if phase.had_outage && status.reason == Reason::Timeout { OUTAGE_NOTE } else { "" };
     let failure = step::failure_from_status(status);
     Failure {
         message: soak_api::text::cut(

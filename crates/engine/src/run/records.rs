@@ -5,9 +5,9 @@
 
 use crate::Context;
 use soak_api::{
-    ConditionStatus,
+    ConditionStatus, Reason,
     checkpoint::{PendingRecord, RecordRef, RunState, SectionStatus},
-    names::{condition_type, event, reason},
+    names::{condition_type, event},
 };
 use soak_plan::{Effect, ObjectEventType, Plan, RecordObservation};
 
@@ -68,7 +68,7 @@ pub(crate) fn condition(
     plan: &Plan,
     status: &RunState,
     context: &Context<'_>,
-) -> Option<(&'static str, ConditionStatus, &'static str, String)> {
+) -> Option<(&'static str, ConditionStatus, Reason, String)> {
     let max = plan.max_pending_records.filter(|_| status.validated)?;
     let pending = status.records.pending_upload.len();
     let observations = context.observations;
@@ -79,14 +79,14 @@ pub(crate) fn condition(
     let failing = error.or(observations.uploads.failure.as_ref());
     let (value, reason, message) = match failing {
         None if pending == 0 => {
-            (ConditionStatus::True, reason::RECORDS_STORED, "All records are uploaded to the object store".to_owned())
+            (ConditionStatus::True, Reason::RecordsStored, "All records are uploaded to the object store".to_owned())
         }
         // The object store rejected the first record, or has lost records.
-        Some(message) if pending == 0 => (ConditionStatus::False, reason::STORE_UNAVAILABLE, message.clone()),
+        Some(message) if pending == 0 => (ConditionStatus::False, Reason::StoreUnavailable, message.clone()),
         _ => {
             let detail = failing.map_or_else(String::new, |message| format!(": {message}"));
             let message = format!("{pending} records are pending upload (maximum {max}){detail}");
-            (ConditionStatus::False, reason::STORE_UNAVAILABLE, message)
+            (ConditionStatus::False, Reason::StoreUnavailable, message)
         }
     };
     Some((condition_type::RECORDS_STORED, value, reason, message))

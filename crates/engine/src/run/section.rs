@@ -13,8 +13,9 @@ use crate::{
     verdict::{faults, totals},
 };
 use soak_api::{
+    Reason,
     checkpoint::{Failure, Outcome, PhaseStatus, RunState, SectionKind, SectionStatus, StepState},
-    names::{event, reason},
+    names::event,
     spec::{monitor::AlertPolicy, step::DeleteAfter},
 };
 use soak_expr::Scope;
@@ -116,7 +117,7 @@ fn advance_phases(
         // The spec was changed, and no longer has the phase, so the result of its steps is unknown.
         section.failure = cause.or_else(|| {
             let message = "the new spec doesn't have the phase that was running".to_owned();
-            Some(Failure { reason: reason::SPEC_CHANGED.into(), message, ..Failure::default() })
+            Some(Failure { reason: Reason::SpecChanged, message, ..Failure::default() })
         });
         return finish(section, plan, status, context);
     };
@@ -294,7 +295,7 @@ fn check_executed(plans: &[PhasePlan], section: &SectionStatus) -> Option<Failur
         })
     };
     (section.section == SectionKind::Cycle && !section.phases.iter().any(has_tested)).then(|| Failure {
-        reason: reason::ALL_STEPS_SKIPPED.into(),
+        reason: Reason::AllStepsSkipped,
         message: "the steps that test the system were skipped".into(),
         ..Failure::default()
     })
@@ -335,7 +336,7 @@ fn ensure_record_stored(
             if context.has_reached(section.finished_at.unwrap_or(context.now) + RECORD_TIMEOUT) {
                 run::terminate(
                     status,
-                    reason::INFRASTRUCTURE_ERROR,
+                    Reason::InfrastructureError,
                     &format!("failed to store a record for one hour: {message}"),
                     context,
                 );

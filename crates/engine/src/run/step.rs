@@ -7,11 +7,11 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::{clusters, objects, phase::explain};
 use crate::{Context, backoff, injection::USUAL_INJECT_TIME};
 use soak_api::{
+    Reason,
     checkpoint::{
         Failure, MAX_OUTPUT_BYTES, MAX_TRACKED_OBJECTS, OutputValue, PreviousAttempt, StepState, StepStatus,
         TrackedObject,
     },
-    names::reason,
     spec::step::{Awaits, Behavior, InjectStep, Runner, StartBehavior, StopBehavior},
     text,
 };
@@ -74,7 +74,7 @@ pub(crate) fn start(
         return;
     }
     if step.blocked_at.is_some_and(|since| context.now >= since + plan.pending_timeout.as_chrono())
-        && step.reason != reason::CLUSTER_UNREACHABLE
+        && step.reason != Reason::ClusterUnreachable
     {
         let message = format!("was not accepted within {}: {}", plan.pending_timeout, step.message);
         step.message = text::cut(&message, text::MESSAGE);
@@ -84,14 +84,14 @@ pub(crate) fn start(
     if let Some(unreachable) = cluster.as_deref().and_then(|cluster| context.observations.unreachable_cluster(cluster))
     {
         let problem = format!("cluster {} is unreachable: {}", cluster.unwrap_or_default(), unreachable.message);
-        let has_no_credentials = [reason::SECRET_NOT_FOUND, reason::PERMISSION_DENIED].contains(&&*unreachable.reason);
+        let has_no_credentials = [Reason::SecretNotFound, Reason::PermissionDenied].contains(&unreachable.reason);
         return wait_for_cluster(input, step, &problem, context.is_deleting() && has_no_credentials, context);
     }
     // A later swap of the roles does not move a running step to another cluster.
     step.cluster = cluster;
     let cluster = step.cluster.as_ref().and_then(|cluster| context.observations.clusters.get(cluster));
     step.cluster_id = cluster.map_or_else(String::new, |cluster| cluster.cluster_id.clone());
-    if step.reason == reason::CLUSTER_UNREACHABLE {
+    if step.reason == Reason::ClusterUnreachable {
         step.blocked_at = None;
     }
     reset_for_next_attempt(step, context.now);
@@ -99,7 +99,7 @@ pub(crate) fn start(
     step.state = StepState::Active;
     // The status keeps the error of a rejected or failed request until the API server accepts the object.
     if step.blocked_at.is_none() && !(step.lost_attempts > 0 && has_failed_request(step)) {
-        step.reason.clear();
+        step.reason = Reason::None;
         step.message.clear();
     }
     let object_cluster = step.cluster.as_deref().filter(|_| !plan.action.runs_on_operator_cluster());
@@ -109,10 +109,10 @@ pub(crate) fn start(
                 let message = format!(
                     "the run already tracks {MAX_TRACKED_OBJECTS} objects; delete objects earlier with deleteAfter"
                 );
-                return fail(step, reason::TOO_MANY_OBJECTS, &message, context.now);
+                return fail(step, Reason::TooManyObjects, &message, context.now);
             }
         }
-        Err(message) => return fail(step, reason::INVALID_EXPRESSION, &message, context.now),
+        Err(message) => return fail(step, Reason::InvalidExpression, &message, context.now),
     }
     if plan.load.is_some() {
         // The load starts its workers when it sees the active step.
@@ -145,7 +145,7 @@ fn wait_for_cluster(
     context: &mut Context<'_>,
 ) {
     let since = *step.blocked_at.get_or_insert(context.now);
-    step.reason = reason::CLUSTER_UNREACHABLE.into();
+    step.reason = Reason::ClusterUnreachable;
     step.message = text::cut(problem, text::MESSAGE);
     let timeout = input.plan.cluster_timeout().as_chrono();
     let timeout = if were_credentials_deleted { timeout.min(DELETED_CREDENTIALS_TIMEOUT) } else { timeout };
@@ -177,7 +177,7 @@ pub(crate) fn describe_unreachable_cluster(step: &StepStatus, context: &Context<
 
 /// Returns whether the last request to start a step has failed. The message of the step then has the error.
 fn has_failed_request(step: &StepStatus) -> bool {
-    step.reason == reason::SERVER_UNAVAILABLE
+    step.reason == Reason::ServerUnavailable
 }
 
 /// Returns whether the cluster of a step was replaced before the step could start. A new attempt uses the new cluster.
@@ -270,7 +270,7 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
             return handle_absent(input, step, context);
         }
         StepObservation::RequestFailed { message } => {
-            set_message(step, reason::SERVER_UNAVAILABLE, message);
+            set_message(step, Reason::ServerUnavailable, message);
             return handle_absent(input, step, context);
         }
         StepObservation::Absent
@@ -305,7 +305,7 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
                 let [name, uid] = [&metadata.name, &metadata.uid].map(|it| it.as_deref().unwrap_or_default());
                 step.pod = Some(attempt_name(name, uid, &key));
             }
-            set_message(step, "", message);
+            set_message(step, Reason::None, message);
         }
         StepObservation::Pending { reason, message } => set_message(step, reason, message),
         StepObservation::Unknown => {}
@@ -322,27 +322,27 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
 fn observe_load(input: &StepInput<'_>, step: &mut StepStatus, key: &StepKey, context: &mut Context<'_>) {
     match context.loads.steps.get(key).cloned() {
         Some(StepObservation::Finished(result)) => finish_attempt(input, step, result, context),
-        Some(StepObservation::Pending { reason, message }) => set_message(step, &reason, &message),
+        Some(StepObservation::Pending { reason, message }) => set_message(step, reason, &message),
         Some(StepObservation::Running { message, .. }) => {
             step.running_at.get_or_insert(context.now);
             step.ready |= input.plan.background;
-            set_message(step, "", &message);
+            set_message(step, Reason::None, &message);
         }
         _ => {}
     }
 }
 
 /// Keeps a step waiting while the API server rejects its object, for example because of a quota. [`start`] limits the wait.
-fn wait_for_acceptance(plan: &StepPlan, step: &mut StepStatus, reason: &str, message: &str, context: &Context<'_>) {
+fn wait_for_acceptance(plan: &StepPlan, step: &mut StepStatus, reason: &Reason, message: &str, context: &Context<'_>) {
     let since = *step.blocked_at.get_or_insert(step.started_at.unwrap_or(context.now));
-    step.reason = text::cut(reason, text::REASON);
+    step.reason = reason.into();
     step.message = text::cut(message, text::MESSAGE);
     // Another operator may already have given up this attempt, so its number is not used again.
     step.state = StepState::Waiting;
     // The delay doubles, because it equals the time that the step has waited so far.
     let delay = (context.now - since).clamp(REJECTION_DELAY.0, REJECTION_DELAY.1);
     // If an object with the same name exists, the minimum delay is enough, because the attempt has already waited for the deletion.
-    let delay = if reason == reason::ALREADY_EXISTS { REJECTION_DELAY.0 } else { delay };
+    let delay = if *reason == Reason::AlreadyExists { REJECTION_DELAY.0 } else { delay };
     step.retry_at = Some((context.now + delay).min(since + plan.pending_timeout.as_chrono()));
 }
 
@@ -360,13 +360,13 @@ fn check_assertions(assertions: &[AssertionPlan], scope: &Scope) -> StepResult {
                 // Each message can have a megabyte, and many runs can check their assertions at the same time.
                 failures.push(text::cut(&message, text::MESSAGE));
             }
-            Err(error) => return StepResult::failed(reason::INVALID_EXPRESSION, explain(&error, scope)),
+            Err(error) => return StepResult::failed(Reason::InvalidExpression, explain(&error, scope)),
         }
     }
     if failures.is_empty() {
         return StepResult::succeeded();
     }
-    StepResult::failed(reason::ASSERTION_FAILED, failures.join("; "))
+    StepResult::failed(Reason::AssertionFailed, failures.join("; "))
 }
 
 /// Skips a step that has not started.
@@ -406,7 +406,7 @@ fn finish_unstarted(input: &StepInput<'_>, step: &mut StepStatus, context: &Cont
     skip(step);
     // A restart of the operator or a single failed request must not fail the phase.
     let mut lost = step.previous_attempts.iter().filter(|attempt| {
-        attempt.reason == reason::ATTEMPT_LOST && Some(attempt.started_at) > context.observations.since
+        attempt.reason == Reason::AttemptLost && Some(attempt.started_at) > context.observations.since
     });
     let failing_since = lost.next().filter(|_| step.lost_attempts > 1 && lost.next().is_some()).map(|it| it.started_at);
     let awaits_monitor_since =
@@ -418,7 +418,7 @@ fn finish_unstarted(input: &StepInput<'_>, step: &mut StepStatus, context: &Cont
         .is_some_and(|since| since + USUAL_INJECT_TIME <= context.now);
     if is_blocked && input.cause.is_none() && input.plan.action.injection().is_some() {
         let message = format!("the fault was not injected before the phase ended{}", describe_last_status(step));
-        fail(step, reason::INJECTION_FAILED, &message, context.now);
+        fail(step, Reason::InjectionFailed, &message, context.now);
         count_failure(input.plan, step, context);
     }
 }
@@ -427,11 +427,11 @@ fn finish_unstarted(input: &StepInput<'_>, step: &mut StepStatus, context: &Cont
 pub(crate) fn cancel_retry(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Context<'_>) {
     let message = "the other steps of the phase finished before this background step was ready again";
     if step.state == StepState::Active {
-        set_message(step, reason::UNFINISHED, message);
+        set_message(step, Reason::Unfinished, message);
         step.transient = Some(false);
         return stop(input, step, context);
     }
-    fail(step, reason::UNFINISHED, message, context.now);
+    fail(step, Reason::Unfinished, message, context.now);
     step.retry_at = None;
     classify(input.plan, step);
 }
@@ -450,7 +450,7 @@ fn finish_stopped(input: &StepInput<'_>, step: &mut StepStatus, context: &Contex
     let plan = input.plan;
     if let Some(cause) = input.cause {
         step.state = StepState::Stopped;
-        step.reason = reason::STOPPED.into();
+        step.reason = Reason::Stopped;
         step.message = text::cut(&format!("{}: {}", cause.reason, cause.message), text::MESSAGE);
         (step.transient, step.class, step.retry_at) = (None, None, None);
         step.finished_at = step.finished_at.or(Some(context.now));
@@ -462,7 +462,7 @@ fn finish_stopped(input: &StepInput<'_>, step: &mut StepStatus, context: &Contex
     }
     let detail = describe_last_status(step);
     let message = format!("the other steps of the phase finished before this background step{detail}");
-    fail(step, reason::UNFINISHED, &message, context.now);
+    fail(step, Reason::Unfinished, &message, context.now);
     classify(plan, step);
 }
 
@@ -473,7 +473,7 @@ fn continue_stopping(step: &mut StepStatus, key: StepKey, context: &mut Context<
         let cause = describe_lost_cluster(step, context)
             .or_else(|| is_stopping_after_failure(step).then(|| step.message.clone()));
         let cause = cause.map_or_else(String::new, |cause| format!("; {cause}"));
-        fail(step, reason::STOP_TIMEOUT, &format!("the step did not stop within five minutes{cause}"), context.now);
+        fail(step, Reason::StopTimeout, &format!("the step did not stop within five minutes{cause}"), context.now);
     }
 }
 
@@ -504,10 +504,10 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
     let is_pending = step.running_at.is_none() && runner != Runner::Server;
     step.transient = Some(is_pending || unreachable.is_some());
     if unreachable.is_some() {
-        step.reason = reason::CLUSTER_UNREACHABLE.into();
+        step.reason = Reason::ClusterUnreachable;
     } else if step.running_at.is_some() || step.reason.is_empty() {
         // The reason why a step is pending says more than `Timeout`.
-        step.reason = reason::TIMEOUT.into();
+        step.reason = Reason::Timeout;
     }
     step.message = text::cut(&message, text::MESSAGE);
     if stop_behavior == StopBehavior::Delete {
@@ -518,7 +518,7 @@ fn check_timeout(input: &StepInput<'_>, step: &mut StepStatus, awaits_readiness:
 
 /// Fails an attempt whose result was lost and that must not be repeated. Only `retry` starts another attempt (S14).
 fn fail_with_unknown_result(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Context<'_>) {
-    step.reason = reason::RESULT_UNKNOWN.into();
+    step.reason = Reason::ResultUnknown;
     step.message =
         "the result is lost, because the operator restarted, was paused, lost the connection or got a server error; the request may have succeeded, \
          so only `retry` repeats it"
@@ -534,7 +534,7 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
     let has_other_cause = is_stopping_after_failure(step) || is_stopping && input.cause.is_some();
     // Only the exit code shows whether a pod has succeeded.
     if step.running_at.is_some() && input.plan.action.behavior().runner == Runner::Pod && !has_other_cause {
-        step.reason = reason::POD_DELETED.into();
+        step.reason = Reason::PodDeleted;
         step.message = "deleted by another client while the operator was not running".into();
         step.transient = Some(true);
         return retry_or_fail(input, step, context);
@@ -550,7 +550,7 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
         let unreachable = step.cluster.as_deref().and_then(|cluster| context.observations.unreachable_cluster(cluster));
         let is_unreachable = unreachable.is_some();
         if let Some(unreachable) = unreachable {
-            set_message(step, reason::CLUSTER_UNREACHABLE, &unreachable.message);
+            set_message(step, Reason::ClusterUnreachable, &unreachable.message);
         }
         let was_interrupted = context.resumed_at().zip(step.started_at).is_some_and(|(resumed, at)| at < resumed);
         if was_interrupted && input.plan.action.behavior().runner == Runner::Server {
@@ -566,7 +566,7 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
     }
     // The workload has run, so only `retry` repeats it.
     if step.has_started {
-        step.reason = reason::DELETED.into();
+        step.reason = Reason::Deleted;
         step.message = "deleted while the operator could not watch it, so its result is unknown".into();
         step.transient = Some(false);
         return retry_or_fail(input, step, context);
@@ -579,7 +579,7 @@ fn handle_absent(input: &StepInput<'_>, step: &mut StepStatus, context: &mut Con
             "check the operator's log for errors of the API server"
         };
         let message = format!("more than {MAX_LOST_ATTEMPTS} consecutive attempts were lost; {cause}");
-        return fail(step, reason::INFRASTRUCTURE_ERROR, &message, context.now);
+        return fail(step, Reason::InfrastructureError, &message, context.now);
     }
     step.state = StepState::Waiting;
     step.retry_at =
@@ -618,7 +618,7 @@ fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResu
     }
     let stopping = step.state == StepState::Stopping;
     // Users must learn of a remaining fault, even if another failure came first.
-    if stopping && input.cause.is_some() && failure.as_ref().is_some_and(|it| it.reason != reason::LEFT_BEHIND) {
+    if stopping && input.cause.is_some() && failure.as_ref().is_some_and(|it| it.reason != Reason::LeftBehind) {
         return finish_stopped(input, step, context);
     }
     let failure = match failure {
@@ -632,7 +632,7 @@ fn finish_attempt(input: &StepInput<'_>, step: &mut StepStatus, result: StepResu
     let duration = running_at.zip(finished_at).filter(|_| !stopping).map(|(from, to)| to - from);
     let failure = failure.or_else(|| duration.and_then(|duration| check_overrun(input.plan, duration)));
     let Some(failure) = failure else { return succeed(step, context.now) };
-    step.reason = text::cut(&failure.reason, text::REASON);
+    step.reason = failure.reason.clone();
     step.message = text::cut(&failure.message, text::MESSAGE);
     step.transient = Some(failure.transient);
     if stopping {
@@ -658,7 +658,7 @@ fn find_earlier_crash(
 ) -> Option<Failure> {
     let (code, (from, to)) = step.exit_code.filter(|code| !plan.accepts(*code)).zip(times)?;
     precedes_stop(step, from, to + POD_START_TIME).then(|| Failure {
-        reason: reason::NON_ZERO_EXIT.into(),
+        reason: Reason::NonZeroExit,
         message: format!("exited with code {code} before the operator stopped it"),
         ..Failure::default()
     })
@@ -668,7 +668,7 @@ fn find_earlier_crash(
 fn check_overrun(plan: &StepPlan, duration: TimeDelta) -> Option<Failure> {
     let is_late = plan.action.behavior().runner.has_node_clock() && exceeds_timeout(plan, duration);
     is_late.then(|| Failure {
-        reason: reason::TIMEOUT.into(),
+        reason: Reason::Timeout,
         message: format!("ran for {} s, longer than its timeout of {}", duration.num_seconds(), plan.timeout),
         ..Failure::default()
     })
@@ -684,18 +684,18 @@ fn is_caused_by_stop(plan: &StepPlan, failure: &Failure, step: &StepStatus) -> b
     let runner = plan.action.behavior().runner;
     match step.exit_code {
         // Without an exit code, the result of a pod that has run is lost.
-        None if runner == Runner::Pod && step.running_at.is_some() => failure.reason == reason::TIMEOUT,
+        None if runner == Runner::Pod && step.running_at.is_some() => failure.reason == Reason::Timeout,
         // Jobs are stopped by their deadline as well, and can have failed before.
-        None if runner == Runner::Pods => failure.reason == reason::TIMEOUT,
+        None if runner == Runner::Pods => failure.reason == Reason::Timeout,
         // A stopped injection ends as aborted. The step fails if the fault was never injected, if another client ended the
         // fault, or if the fault remains.
-        None => ![reason::INJECTION_FAILED, reason::TARGET_MODIFIED, reason::NOT_RECOVERED, reason::LEFT_BEHIND]
-            .contains(&failure.reason.as_str()),
+        None => ![Reason::InjectionFailed, Reason::TargetModified, Reason::NotRecovered, Reason::LeftBehind]
+            .contains(&failure.reason),
         // Pods are stopped by their deadline, so the pod reports a timeout.
-        Some(code) if plan.accepts(code) => failure.reason == reason::TIMEOUT,
+        Some(code) if plan.accepts(code) => failure.reason == Reason::Timeout,
         // Other reasons mean that the pod was evicted, deleted or out of memory.
         Some(code) => {
-            STOPPED_EXIT_CODES.contains(&code) && [reason::TIMEOUT, reason::NON_ZERO_EXIT].contains(&&*failure.reason)
+            STOPPED_EXIT_CODES.contains(&code) && [Reason::Timeout, Reason::NonZeroExit].contains(&failure.reason)
         }
     }
 }
@@ -728,7 +728,7 @@ fn store_outputs(
         return Ok(());
     };
     step.outputs.clear();
-    Err(Failure { reason: reason::INVALID_OUTPUT.into(), message, ..Failure::default() })
+    Err(Failure { reason: Reason::InvalidOutput, message, ..Failure::default() })
 }
 
 /// Returns the size of the outputs of a step as JSON.
@@ -751,7 +751,7 @@ pub(crate) fn will_be_retried(plan: &StepPlan, step: &StepStatus, section: &Scop
 /// Returns the delay before the next attempt, or `None` if `retry` doesn't allow one.
 fn retry_delay(plan: &StepPlan, failed_attempts: u32, failure: &Failure, scope: &Scope) -> Option<TimeDelta> {
     // The reason `Unfinished` means that the phase has ended, so no retry can start.
-    let retry = plan.retry.as_ref().filter(|_| failure.reason != reason::UNFINISHED)?;
+    let retry = plan.retry.as_ref().filter(|_| failure.reason != Reason::Unfinished)?;
     let is_allowed = failed_attempts <= retry.limit && is_condition_met(retry.when.as_ref(), failure, scope);
     is_allowed.then(|| backoff(retry.backoff.as_chrono(), failed_attempts))
 }
@@ -806,7 +806,7 @@ fn classify(plan: &StepPlan, step: &mut StepStatus) {
     step.transient = Some(failure.transient);
 }
 
-pub(crate) fn fail(step: &mut StepStatus, reason: &str, message: &str, now: DateTime<Utc>) {
+pub(crate) fn fail(step: &mut StepStatus, reason: impl Into<Reason>, message: &str, now: DateTime<Utc>) {
     step.state = StepState::Failed;
     step.reason = reason.into();
     step.message = text::cut(message, text::MESSAGE);
@@ -816,17 +816,17 @@ pub(crate) fn fail(step: &mut StepStatus, reason: &str, message: &str, now: Date
 
 fn succeed(step: &mut StepStatus, now: DateTime<Utc>) {
     step.state = StepState::Succeeded;
-    step.reason.clear();
+    step.reason = Reason::None;
     step.message.clear();
     (step.transient, step.class) = (None, None);
     step.lost_attempts = 0;
     step.finished_at = step.finished_at.or(Some(now));
 }
 
-fn set_message(step: &mut StepStatus, reason: &str, message: &str) {
+fn set_message(step: &mut StepStatus, reason: impl Into<Reason>, message: &str) {
     // Later observations must not replace the failure of a step that is stopping.
     if step.transient.is_none() {
-        step.reason = text::cut(reason, text::REASON);
+        step.reason = reason.into();
         step.message = text::cut(message, text::MESSAGE);
     }
 }
@@ -834,7 +834,7 @@ fn set_message(step: &mut StepStatus, reason: &str, message: &str) {
 /// Adds the last attempt of a failed step to the previous attempts, before the status is reset for the next one.
 pub(crate) fn record_failed_attempt(step: &mut StepStatus, now: DateTime<Utc>) {
     let Failure { reason, message, transient, .. } = failure_from_status(step);
-    record_attempt(step, &reason, &message, transient, step.finished_at.unwrap_or(now));
+    record_attempt(step, reason, &message, transient, step.finished_at.unwrap_or(now));
 }
 
 fn record_lost_attempt(step: &mut StepStatus, now: DateTime<Utc>) {
@@ -843,11 +843,11 @@ fn record_lost_attempt(step: &mut StepStatus, now: DateTime<Utc>) {
     } else {
         "the attempt was recorded, but never started".into()
     };
-    record_attempt(step, reason::ATTEMPT_LOST, &message, true, now);
+    record_attempt(step, Reason::AttemptLost, &message, true, now);
     step.lost_attempts += 1;
 }
 
-fn record_attempt(step: &mut StepStatus, reason: &str, message: &str, transient: bool, at: DateTime<Utc>) {
+fn record_attempt(step: &mut StepStatus, reason: impl Into<Reason>, message: &str, transient: bool, at: DateTime<Utc>) {
     if step.previous_attempts.len() >= MAX_PREVIOUS_ATTEMPTS {
         step.previous_attempts.remove(0);
     }

@@ -13,9 +13,9 @@ use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 
 use super::{Decision, set_condition};
 use soak_api::{
-    ConditionStatus, SoakSchedule, SoakScheduleStatus,
+    ConditionStatus, Reason, SoakSchedule, SoakScheduleStatus,
     checkpoint::RunPhase,
-    names::{condition_type, event, reason},
+    names::{condition_type, event},
     spec::soakschedule::{ConcurrencyPolicy, History, MAX_ACTIVE, PendingRun},
     status::condition,
     text,
@@ -46,7 +46,7 @@ pub struct RunObservation {
 /// Problem that prevents a schedule from working.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    pub reason: String,
+    pub reason: Reason,
     pub message: String,
 }
 
@@ -209,25 +209,25 @@ impl ScheduleMachine<'_> {
             }
         }
         let at = scheduled_at.to_rfc3339_opts(SecondsFormat::Secs, true);
-        let problem = |reason: &str, message| Some(Problem { reason: reason.into(), message });
+        let problem = |reason: Reason, message| Some(Problem { reason, message });
         let name = self.schedule.run_name(scheduled_at);
         if self.observation.runs.iter().any(|run| run.name == name && run.scheduled_at != Some(scheduled_at)) {
             let message =
                 format!("Failed to create the run scheduled for {at}: another SoakRun is named {name}; delete it");
-            self.conflict = problem(reason::ALREADY_EXISTS, message);
+            self.conflict = problem(Reason::AlreadyExists, message);
             self.status.pending_run = None;
             return;
         }
         self.wait_reason = match policy {
             ConcurrencyPolicy::Allow if active.len() >= MAX_ACTIVE => problem(
-                reason::TOO_MANY_ACTIVE,
+                Reason::TooManyActive,
                 format!(
                     "The run scheduled for {at} is waiting, because the maximum of {} runs is active",
                     active.len()
                 ),
             ),
             ConcurrencyPolicy::Forbid if !active.is_empty() => problem(
-                reason::WAITING_FOR_RUN,
+                Reason::WaitingForRun,
                 format!("The run scheduled for {at} is waiting for {} to finish", names()),
             ),
             _ => None,
@@ -240,7 +240,7 @@ impl ScheduleMachine<'_> {
         if policy == ConcurrencyPolicy::Replace && !active.is_empty() {
             let message =
                 format!("The next run starts after {} has been aborted and has finished its cleanup", names());
-            self.wait_reason = Some(Problem { reason: reason::RUN_REPLACED.into(), message });
+            self.wait_reason = Some(Problem { reason: Reason::RunReplaced, message });
             for run in active.iter().filter(|run| !run.aborting && !run.deleting) {
                 self.effects.push(ScheduleEffect::Abort { name: run.name.clone(), uid: run.uid.clone() });
             }
@@ -271,25 +271,21 @@ impl ScheduleMachine<'_> {
             .or(validation_error)
             .or(self.observation.maintenance_error.as_ref());
         let (value, reason, message) = if let Some(schedule_error) = schedule_error {
-            (False, reason::INVALID_SCHEDULE.to_owned(), schedule_error)
+            (False, Reason::InvalidSchedule, schedule_error)
         } else if let Some(Problem { reason, message }) = problem {
             (False, reason.clone(), message.clone())
         } else if !is_validated {
-            (
-                Unknown,
-                reason::VALIDATING.to_owned(),
-                "Validating the run template with a server-side dry run".to_owned(),
-            )
+            (Unknown, Reason::Validating, "Validating the run template with a server-side dry run".to_owned())
         } else if self.schedule.spec.suspend {
-            (True, reason::SUSPENDED.to_owned(), "No runs are created until spec.suspend is unset".to_owned())
+            (True, Reason::Suspended, "No runs are created until spec.suspend is unset".to_owned())
         } else if let Some(Problem { reason, message }) = &self.wait_reason {
             (True, reason.clone(), message.clone())
         } else {
             let next = self.status.next_schedule_time.map(|at| at.to_rfc3339_opts(SecondsFormat::Secs, true));
-            (True, reason::SCHEDULED.to_owned(), format!("The next run is scheduled for {}", next.unwrap_or_default()))
+            (True, Reason::Scheduled, format!("The next run is scheduled for {}", next.unwrap_or_default()))
         };
         let before = condition::find(&self.status.conditions, condition_type::READY);
-        let is_unchanged = before.is_some_and(|it| it.status == value && it.reason == reason);
+        let is_unchanged = before.is_some_and(|it| it.status == value && it.reason == reason.as_str());
         let is_resolved = value == True && before.is_some_and(|it| it.status == False);
         if !is_unchanged && (value == False || is_resolved || self.wait_reason.is_some()) {
             let type_ = if value == False { ObjectEventType::Warning } else { ObjectEventType::Normal };

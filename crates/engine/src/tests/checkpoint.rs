@@ -18,7 +18,7 @@ fn run_with_damaged_checkpoint_fails_and_starts_no_step() {
     let mut world = restarted(CheckpointError::Unreadable);
     let pods = world.created_pods.len();
     let status = world.run_for(HOUR);
-    assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Failed, reason::CHECKPOINT_UNREADABLE));
+    assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Failed, "CheckpointUnreadable"));
     assert!(status.message.ends_with("label selector soak.dev/run-uid=uid"), "{}", status.message);
     assert_eq!(world.created_pods.len(), pods);
     assert_eq!(world.run.metadata.finalizers.unwrap_or_default(), [] as [&str; 0]);
@@ -30,7 +30,7 @@ fn older_operator_leaves_run_of_newer_operator_unchanged() {
     let (pods, phase) = (world.created_pods.len(), world.status().phase);
     let status = world.advance_seconds(60);
     let stalled = world.condition(condition_type::STALLED);
-    assert_eq!((stalled.status, stalled.reason.as_str()), (ConditionStatus::True, reason::CHECKPOINT_NEWER));
+    assert_eq!((stalled.status, stalled.reason.as_str()), (ConditionStatus::True, "CheckpointNewer"));
     assert_eq!((status.phase, world.created_pods.len()), (phase, pods));
     assert_eq!(status.checkpoint_error, Some(CheckpointError::Newer("2:state".into())));
 }

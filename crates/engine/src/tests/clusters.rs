@@ -82,7 +82,7 @@ fn unreachable_cluster_blocks_only_its_own_steps() {
     let status = world.advance_seconds(20);
     assert_eq!(clusters_of(&world, "pause"), ["hub-a"], "steps on the other cluster start");
     let step = world.step("restore");
-    assert_eq!((step.state, step.reason.as_str()), (StepState::Waiting, reason::CLUSTER_UNREACHABLE));
+    assert_eq!((step.state, step.reason.as_str()), (StepState::Waiting, "ClusterUnreachable"));
     assert!(status.message.contains("cluster hub-b is unreachable: no answer"), "{}", status.message);
     assert!(!status.clusters[1].reachable && status.clusters[0].reachable);
     let writes = world.writes;
@@ -112,13 +112,13 @@ fn cluster_status_survives_restart_and_changes_are_reported_once() {
         let target = &world.status().clusters[0];
         (target.reachable, target.version.clone().unwrap_or_default(), target.last_transition_time, events)
     };
-    let (connecting, ..) = observe(false, reason::CONNECTING, None);
+    let (connecting, ..) = observe(false, "Connecting", None);
     assert!(!connecting);
     let (reachable, version, since, events) = observe(true, "Reachable", Some("v1"));
     assert_eq!((reachable, version.as_str()), (true, "v1"));
     assert_eq!(events, ["ClusterReachable"]);
     // A restarted operator has no observations yet.
-    assert_eq!(observe(false, reason::CONNECTING, None), (true, "v1".into(), since, vec![]));
+    assert_eq!(observe(false, "Connecting", None), (true, "v1".into(), since, vec![]));
     assert_eq!(observe(true, "Reachable", None), (true, "v1".into(), since, vec![]));
     assert_eq!(observe(true, "Reachable", Some("v2")), (true, "v2".into(), since, vec![]));
     let (reachable, version, later, events) = observe(false, "Unreachable", None);
@@ -132,13 +132,13 @@ fn step_fails_if_cluster_stays_unreachable() {
     world.clusters = [("hub-b".to_owned(), unreachable())].into();
     let status = world.run_for(TimeDelta::hours(8));
     assert_eq!((status.phase, status.cycles.transient_failures), (RunPhase::Failed, 1));
-    world.check_failure(reason::CLUSTER_UNREACHABLE);
+    world.check_failure("ClusterUnreachable");
 }
 
 /// The deletion of a namespace also deletes the Secrets in it.
 #[test]
 fn deleted_run_does_not_wait_for_deleted_credentials() {
-    for (reason, seconds) in [(reason::SECRET_NOT_FOUND, 60), ("Unreachable", 1_800)] {
+    for (reason, seconds) in [("SecretNotFound", 60), ("Unreachable", 1_800)] {
         let mut world = World::new(json!({
             "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}], "cleanup": [patch("restore", "far")],
         }));
@@ -166,7 +166,7 @@ fn timeout_on_unreachable_cluster_does_not_blame_tested_system() {
     world.clusters = [("hub-b".to_owned(), unreachable())].into();
     world.run_for(TimeDelta::hours(8));
     let reason = world.status().recent_cycles[0].reason.clone();
-    assert!(reason.starts_with(reason::CLUSTER_UNREACHABLE), "{reason}");
+    assert!(reason.starts_with("ClusterUnreachable"), "{reason}");
     assert!(reason.contains("had not finished after 45s; cluster hub-b is unreachable: no answer"), "{reason}");
 }
 
@@ -201,8 +201,8 @@ fn timeout_on_unreachable_or_replaced_cluster_is_infrastructure_error() {
         world.clusters.insert("hub-b".into(), before);
         world.advance_seconds(5);
         world.clusters.insert("hub-b".into(), after);
-        assert_eq!(world.run_for(HOUR).reason, reason::INFRASTRUCTURE_ERROR);
-        world.check_failure(reason::CLUSTER_UNREACHABLE);
+        assert_eq!(world.run_for(HOUR).reason, "InfrastructureError");
+        world.check_failure("ClusterUnreachable");
     }
 }
 
@@ -223,7 +223,7 @@ fn timeout_during_backoff_has_class_of_step_that_waits() {
     world.edit(json!({"cycleTimeout": "30s"}));
     world.clusters.insert("hub-b".into(), unreachable());
     world.run_for(HOUR);
-    world.check_failure(reason::CLUSTER_UNREACHABLE);
+    world.check_failure("ClusterUnreachable");
 }
 
 #[test]
@@ -437,7 +437,7 @@ fn rejected_credentials_fail_started_step() {
     assert!(world.advance_seconds(1).message.contains(message), "{}", world.status().message);
     world.run_for(HOUR);
     let cause = format!("work: step change: had not finished after 30m; cluster far is unreachable: {message}");
-    world.check_failure(&format!("{}: {cause}", reason::CLUSTER_UNREACHABLE));
+    world.check_failure(&format!("{}: {cause}", "ClusterUnreachable"));
 }
 
 /// Returns a run whose `wait` step on another cluster has just exceeded the timeout of the step or of its phase.
@@ -463,7 +463,7 @@ fn overdue_wait(step_timeout: &str, phase_timeout: &str) -> World {
 #[test]
 fn timeout_on_cluster_that_hangs_is_not_blamed_on_system() {
     for (step_timeout, phase_timeout) in [("5s", "1m"), ("1m", "5s")] {
-        for (check, expected) in [(reachable(), reason::TIMEOUT), (unreachable(), reason::CLUSTER_UNREACHABLE)] {
+        for (check, expected) in [(reachable(), "Timeout"), (unreachable(), "ClusterUnreachable")] {
             let mut world = overdue_wait(step_timeout, phase_timeout);
             world.clusters.insert("far".into(), ClusterObservation { checked_at: Some(world.now), ..check });
             let message = world.run_for(HOUR).message;
@@ -491,7 +491,7 @@ fn background_step_is_not_stopped_until_its_cluster_returns() {
         {"name": "load", "background": true, "timeout": "10m", "resource": resource},
         {"name": "pause", "sleep": {"duration": "5s"}},
     ]);
-    for (returns, expected) in [(true, reason::CONDITION_FAILED), (false, reason::CLUSTER_UNREACHABLE)] {
+    for (returns, expected) in [(true, "ConditionFailed"), (false, "ClusterUnreachable")] {
         let mut world = World::new(json!({
             "clusters": [{"name": "far", "kubeconfigSecretRef": {"name": "far"}}],
             "phases": [{"name": "work", "steps": steps}],
@@ -564,7 +564,7 @@ fn outage_that_delays_result_is_cause_of_timeout() {
         world.outdated_steps.clear();
         world.finish_step(step, StepResult::succeeded());
         let message = world.run_for(HOUR).message;
-        assert!(message.contains(reason::CLUSTER_UNREACHABLE), "{message}");
+        assert!(message.contains("ClusterUnreachable"), "{message}");
     }
 }
 
@@ -621,7 +621,7 @@ fn timeout_while_background_step_stops_on_unreachable_cluster_names_cluster() {
         world.advance_seconds(2);
         world.clusters.insert("hub-b".into(), unreachable());
         let reason = world.run_for(HOUR).recent_cycles.remove(0).reason;
-        assert!(reason.starts_with(reason::CLUSTER_UNREACHABLE), "{reason}");
+        assert!(reason.starts_with("ClusterUnreachable"), "{reason}");
     }
 }
 
@@ -665,7 +665,7 @@ fn starting_step(step: &Value) -> World {
 #[test]
 fn failed_requests_to_reachable_cluster_are_infrastructure_failure() {
     let pod = json!({"name": "s", "pod": {"image": "x", "cluster": "far"}});
-    for (step, expected) in [(patch("s", "far"), reason::CLUSTER_UNREACHABLE), (pod, reason::INFRASTRUCTURE_ERROR)] {
+    for (step, expected) in [(patch("s", "far"), "ClusterUnreachable"), (pod, "InfrastructureError")] {
         let mut world = starting_step(&step);
         for _ in 0..40 {
             for (key, _) in world::live_attempts(&world.status()) {
@@ -702,7 +702,7 @@ fn aborted_run_waits_for_revert_on_unreachable_cluster() {
     let mut world = starting_step(&json!({"name": "s", "inject": {"cluster": "far", "template": {}}}));
     world.blocks_deletions = true;
     let connected = world.clusters.insert("far".into(), unreachable()).unwrap();
-    world.finish_step(world.live_step(), StepResult::failed(reason::STOP_TIMEOUT, ""));
+    world.finish_step(world.live_step(), StepResult::failed("StopTimeout", ""));
     world.edit(json!({"abort": true}));
     assert!(!world.advance_seconds(600).phase.is_final());
     world.clusters.insert("far".into(), connected);

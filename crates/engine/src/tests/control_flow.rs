@@ -410,7 +410,7 @@ fn late_retry_of_tolerated_background_step_fails_without_delaying_phase() {
         let section = world.advance_seconds(25).current_section.unwrap();
         let (phase, load) = (&section.phases[0], &section.phases[0].steps[0]);
         assert_eq!(phase.outcome, Some(Outcome::Succeeded), "{backoff}");
-        assert_eq!((load.state, load.reason.as_str(), load.tolerated), (StepState::Failed, reason::UNFINISHED, true));
+        assert_eq!((load.state, load.reason.as_str(), load.tolerated), (StepState::Failed, "Unfinished", true));
         assert_eq!(load.previous_attempts.len(), 1);
     }
 }

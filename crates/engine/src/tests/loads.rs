@@ -83,7 +83,7 @@ fn load_that_never_works_fails_before_first_cycle() {
     let mut world = World::new(under_load(5, json!({})));
     world.downtime = Some(world.now..world.now + DAY);
     let status = world.run_for(TimeDelta::seconds(10));
-    assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Failed, reason::LOAD_FAILED));
+    assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Failed, "LoadFailed"));
     assert!(status.message.contains("with the name home succeeded: connection refused"), "{}", status.message);
     assert_eq!((status.cycles.completed, world.sending_workers()), (0, 0));
 }

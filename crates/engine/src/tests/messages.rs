@@ -35,10 +35,10 @@ fn reconciling_is_true_until_run_starts() {
     world.validation = None;
     world.settle();
     let reconciling = world.condition("Reconciling");
-    assert_eq!((reconciling.status, reconciling.reason.as_str()), (ConditionStatus::True, reason::VALIDATING));
+    assert_eq!((reconciling.status, reconciling.reason.as_str()), (ConditionStatus::True, "Validating"));
     assert_eq!(reconciling.message, "Validating the spec with a server-side dry run");
     let invalid = Validation::Invalid { reason: "InvalidSpec".into(), message: "no such kind".into() };
-    for (validation, reason) in [(Validation::Accepted, reason::RUNNING), (invalid, "InvalidSpec")] {
+    for (validation, reason) in [(Validation::Accepted, "Running"), (invalid, "InvalidSpec")] {
         let mut world = world.clone();
         world.validation = Some(validation);
         world.settle();

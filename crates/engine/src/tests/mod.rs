@@ -29,7 +29,7 @@ use crate::{Decision, run_attempt, summarize};
 use soak_api::{
     ConditionStatus,
     checkpoint::{Outcome, RunPhase, SectionKind, StepState},
-    names::{condition_type, reason},
+    names::condition_type,
     status::condition,
 };
 use soak_plan::{

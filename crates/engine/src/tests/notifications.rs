@@ -66,7 +66,7 @@ fn each_run_attempt_has_its_own_verdict() {
 fn invalid_spec_has_verdict() {
     let mut world = world(json!({"phases": phases(&[("work", &["say", "say"])])}));
     assert_eq!(world.run_for(HOUR).phase, RunPhase::Failed);
-    assert_eq!((kinds(&world), world.notifications[0].reason.as_str()), (vec![RunFinished], reason::INVALID_SPEC));
+    assert_eq!((kinds(&world), world.notifications[0].reason.as_str()), (vec![RunFinished], "InvalidSpec"));
 }
 
 #[test]
@@ -162,7 +162,7 @@ fn remaining_fault_is_reported() {
         left_behind.reconcile();
     }
     let message = "The fault remains on Pod shop/web-0: another cluster";
-    left_behind.finish_step(left_behind.live_step(), StepResult::failed(reason::LEFT_BEHIND, message));
+    left_behind.finish_step(left_behind.live_step(), StepResult::failed("LeftBehind", message));
     left_behind.run_for(HOUR);
     assert_eq!(kinds(&left_behind), [FaultNotReverted, CycleFailed, RunFinished]);
     let notification = &left_behind.notifications[0];
@@ -171,7 +171,7 @@ fn remaining_fault_is_reported() {
     // The injection can't be deleted, because its fault is not reverted.
     let mut stuck = world(spec);
     stuck.clusters.insert(String::new(), ClusterObservation::default());
-    assert_eq!(stuck.run_for(HOUR).reason, reason::LEFT_BEHIND);
+    assert_eq!(stuck.run_for(HOUR).reason, "LeftBehind");
     assert_eq!(kinds(&stuck), [FaultNotReverted, FaultNotReverted, RunFinished], "after the cycle and at the end");
     assert!(messages(&stuck)[0].contains("was not reverted in time"), "{:?}", messages(&stuck));
 }

@@ -33,7 +33,7 @@ fn cleanup_can_skip_step_whose_setup_has_failed() {
     let spec = json!({"setup": [pod("first"), pod("second")], "cleanup": [restore]});
     let mut world = World::new(spec).behavior("first", &[FAILS]);
     let status = world.run_for(HOUR);
-    assert_eq!((status.reason.as_str(), status.cleanup_failure), (reason::SETUP_FAILED, None));
+    assert_eq!((status.reason.as_str(), status.cleanup_failure), ("SetupFailed", None));
     assert_eq!(world.created_pods.len(), 1);
 }
 

@@ -13,7 +13,7 @@ use soak_api::{
 fn run_succeeds_and_deletes_pod_after_storing_record() {
     let mut world = World::new(json!({}));
     let status = world.run_for(HOUR);
-    assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Succeeded, reason::CRITERIA_MET), "{status:#?}");
+    assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Succeeded, "CriteriaMet"), "{status:#?}");
     assert_eq!(status.cycles.succeeded, 1);
     assert_eq!(world.created_pods.len(), 1);
     world.settle();
@@ -749,7 +749,7 @@ fn delayed_start_does_not_count_toward_timeouts() {
 fn delay_extends_only_timeout_that_has_not_expired() {
     let wait = json!({"objectRef": {"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}, "successCondition": "true"});
     let failed_list = StepObservation::Running { since: None, message: "no response".into() };
-    let failed_patch = StepObservation::Pending { reason: String::new(), message: "no response".into() };
+    let failed_patch = StepObservation::Pending { reason: soak_api::Reason::None, message: "no response".into() };
     for (step, observation) in [
         (json!({"name": "s", "wait": wait}), failed_list),
         (json!({"name": "s", "inject": {"template": {}}}), failed_patch),
@@ -782,8 +782,7 @@ fn background_pod_that_was_killed_before_its_stop_fails() {
     let mut world = World::new(spec).behavior("load", &[Behavior::IgnoresStop]);
     let (running_at, finished_at) = (Some(world.now), Some(world.now + TimeDelta::seconds(10)));
     world.advance_seconds(30);
-    let killed =
-        StepResult { exit_code: Some(137), running_at, finished_at, ..StepResult::failed(reason::NON_ZERO_EXIT, "") };
+    let killed = StepResult { exit_code: Some(137), running_at, finished_at, ..StepResult::failed("NonZeroExit", "") };
     world.finish_step(world.live_step(), killed);
     world.advance_seconds(1);
     world.check_failure("NonZeroExit: work: step load");

@@ -335,7 +335,7 @@ impl World {
         let age = self.now - pod.created_at;
         let pending = |reason: &str, message: &str| {
             let (reason, message) = (reason.to_owned(), message.to_owned());
-            StepObservation::Pending { reason, message }
+            StepObservation::Pending { reason: reason.into(), message }
         };
         let finished = |exit_code: i32, failure: Option<&str>, returns_output: bool| {
             let failure = failure.map(|reason| Failure {

@@ -7,8 +7,8 @@ use crate::{
     run::{phase::attempt_key, step},
 };
 use soak_api::{
+    Reason,
     checkpoint::{PhaseStatus, SectionStatus, StepState, StepStatus},
-    names::reason,
     spec::step::{Awaits, Runner},
 };
 use soak_plan::{
@@ -59,7 +59,7 @@ pub(crate) fn extend_deadlines(
 /// Returns whether to postpone an expired timeout. The delayed steps may still start, which extends the `deadline`.
 pub(crate) fn delays_timeout(phase: &PhaseStatus, deadline: DateTime<Utc>, context: &mut Context<'_>) -> bool {
     phase.delayed_at.is_some_and(|since| since < deadline)
-        && phase.steps.iter().all(|step| step.state.is_final() || step.reason != reason::CLUSTER_UNREACHABLE)
+        && phase.steps.iter().all(|step| step.state.is_final() || step.reason != Reason::ClusterUnreachable)
         && !context.has_reached(deadline + START_TIMEOUT)
 }
 
@@ -91,7 +91,7 @@ impl UnfinishedStep<'_> {
         let status = self.status;
         if status.state == StepState::Waiting {
             return match status.blocked_at {
-                Some(since) => (status.reason == reason::CLUSTER_UNREACHABLE).then_some(since),
+                Some(since) => (status.reason == Reason::ClusterUnreachable).then_some(since),
                 None => status.started_at.filter(|_| status.lost_attempts > 0),
             };
         }

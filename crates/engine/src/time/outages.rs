@@ -4,8 +4,8 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::{Context, run::clusters};
 use soak_api::{
+    Reason,
     checkpoint::{RunState, SectionStatus},
-    names::reason,
     outages::{self, Outages, Period},
     spec::step::StartBehavior,
 };
@@ -41,7 +41,7 @@ pub(crate) fn judge_phase(plans: &[PhasePlan], section: &mut SectionStatus, run:
         let starts = step.previous_attempts.iter().skip(1).map(|next| next.started_at);
         let last = step.started_at.filter(|_| step.retry_at.is_none()).unwrap_or(context.now);
         for (attempt, next) in step.previous_attempts.iter().zip(starts.chain([last])) {
-            if attempt.reason == reason::ATTEMPT_LOST {
+            if attempt.reason == Reason::AttemptLost {
                 log.add(attempt.started_at..next);
             }
         }

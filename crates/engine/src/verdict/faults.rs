@@ -3,11 +3,11 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use soak_api::{
+    Reason,
     checkpoint::{
         Failure, Outcome, OutputValue, PhaseStatus, RunState, SectionKind, SectionStatus, StepFault, StepState,
         StepStatus,
     },
-    names::reason,
     spec::step::InjectStep,
 };
 use soak_plan::{
@@ -40,7 +40,7 @@ pub(crate) fn had_no_effect(step: &StepStatus) -> bool {
 pub(crate) fn check_effects(plan: &Plan, section: &SectionStatus) -> Option<Failure> {
     let step = injections(plan, section.section, &section.phases).find(|step| had_no_effect(step))?;
     (section.section == SectionKind::Cycle).then(|| Failure {
-        reason: reason::NO_EFFECT.into(),
+        reason: Reason::NoEffect,
         message: format!(
             "the operator did not observe the effect of the fault {}, so the cycle may not have tested the system",
             step.name
@@ -93,7 +93,7 @@ fn find_overlapping<'a>(
 /// Counts the faults that a finished cycle has tested. An inconclusive cycle tests none, because the success rate ignores it.
 pub(crate) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut RunState) {
     let has_result = cycle.outcome != Some(Outcome::Inconclusive);
-    let has_missed = injections(plan, cycle.section, &cycle.phases).any(|step| step.reason == reason::NO_OVERLAP);
+    let has_missed = injections(plan, cycle.section, &cycle.phases).any(|step| step.reason == Reason::NoOverlap);
     status.cycles_without_overlap = status.cycles_without_overlap.saturating_add(has_missed.into());
     for phase in &cycle.phases {
         let Some(phase_plan) = plan.phases.iter().find(|it| it.name == phase.name) else { continue };
@@ -113,7 +113,7 @@ pub(crate) fn report_missed_steps(plan: &PhasePlan, phase: &mut PhaseStatus) {
     let messages: Vec<_> = phase.steps.iter().map(|step| describe_missed_steps(plan, phase, step)).collect();
     for (step, message) in phase.steps.iter_mut().zip(messages) {
         if let (StepState::Succeeded, Some(message)) = (step.state, message) {
-            (step.reason, step.message) = (reason::NO_OVERLAP.into(), message.into());
+            (step.reason, step.message) = (Reason::NoOverlap, message.into());
         }
     }
 }

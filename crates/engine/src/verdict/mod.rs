@@ -9,8 +9,8 @@ pub(crate) mod totals;
 use super::{loads, monitor};
 use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
+    Reason,
     checkpoint::{CheckResult, Outcome, RunPhase, RunState},
-    names::reason,
     records::SuccessRate,
     spec::criteria::EarlyStop,
 };
@@ -70,17 +70,17 @@ pub(super) fn update_success_rate(plan: &Plan, status: &mut RunState) {
 }
 
 /// Evaluates the criteria of a run. Returns the reason and the message of the verdict.
-pub(super) fn evaluate(plan: &Plan, status: &RunState) -> (&'static str, String) {
+pub(super) fn evaluate(plan: &Plan, status: &RunState) -> (Reason, String) {
     let (reason, message) = evaluate_criteria(plan, status);
     // Errors of the environment say nothing about the system, but a check of its successful cycles does.
     let has_failed_check = status.check_results().iter().any(|it| it.status.outcome == Outcome::Failed);
-    let is_infrastructure = reason == reason::CRITERIA_NOT_MET
+    let is_infrastructure = reason == Reason::CriteriaNotMet
         && status.infrastructure_failures == status.cycles.failed
         && !(has_failed_check && status.cycles.succeeded > 0);
-    let reason = if is_infrastructure { reason::INFRASTRUCTURE_ERROR } else { reason };
+    let reason = if is_infrastructure { Reason::InfrastructureError } else { reason };
     let (reason, message) = match monitor::longest_gap(plan, status) {
-        Some(gap) if gap.is_long && reason == reason::CRITERIA_MET => {
-            (reason::INCONCLUSIVE, format!("{}; {message}", gap.message))
+        Some(gap) if gap.is_long && reason == Reason::CriteriaMet => {
+            (Reason::Inconclusive, format!("{}; {message}", gap.message))
         }
         Some(gap) => (reason, format!("{message}; {}", gap.message)),
         None => (reason, message),
@@ -95,16 +95,16 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> (&'static str, String)
     let untested = faults::find_untested(plan, status);
     let names = untested.iter().take(5).map(|fault| fault.name.as_str()).collect::<Vec<_>>().join(", ");
     let (reason, message) = match untested.first() {
-        Some(fault) if fault.is_required && reason == reason::CRITERIA_MET => {
-            (reason::INCONCLUSIVE, format!("no cycle has tested these faults: {names}; {message}"))
+        Some(fault) if fault.is_required && reason == Reason::CriteriaMet => {
+            (Reason::Inconclusive, format!("no cycle has tested these faults: {names}; {message}"))
         }
         Some(_) => (reason, format!("{message}; no cycle has tested these faults: {names}")),
         None => (reason, message),
     };
     let (reason, message) =
         loads::notes(plan, status).into_iter().fold((reason, message), |(reason, message), note| {
-            if note.prevents_success && reason == reason::CRITERIA_MET {
-                (reason::INCONCLUSIVE, format!("{}; {message}", note.message))
+            if note.prevents_success && reason == Reason::CriteriaMet {
+                (Reason::Inconclusive, format!("{}; {message}", note.message))
             } else {
                 (reason, format!("{message}; {}", note.message))
             }
@@ -113,7 +113,7 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> (&'static str, String)
 }
 
 /// Combines the verdict on the cycles with the results of the checks. The worse one counts, and comes first in the message.
-fn apply_checks(reason: &'static str, message: String, status: &RunState) -> (&'static str, String) {
+fn apply_checks(reason: Reason, message: String, status: &RunState) -> (Reason, String) {
     let results = status.check_results();
     let with = |outcome| results.iter().filter(|it| it.status.outcome == outcome).collect::<Vec<_>>();
     let (failed, inconclusive) = (with(Outcome::Failed), with(Outcome::Inconclusive));
@@ -125,19 +125,19 @@ fn apply_checks(reason: &'static str, message: String, status: &RunState) -> (&'
         if accepted.is_empty() { String::new() } else { format!(" (accepted regressions: {})", accepted.join(", ")) };
     let counts = format!("{} of {} checks succeeded{accepted}", with(Outcome::Succeeded).len(), results.len());
     let undecided = inconclusive.iter().find(|it| !checks::lacks_baseline(&it.evidence, status));
-    let (reason, cause) = match (reason, failed.first(), undecided, inconclusive.first()) {
+    let (reason, cause) = match (&reason, failed.first(), undecided, inconclusive.first()) {
         _ if results.is_empty() => return (reason, message),
-        (reason::CRITERIA_MET | reason::INCONCLUSIVE, Some(check), ..) => {
-            (reason::CRITERIA_NOT_MET, explain(check, "failed"))
+        (Reason::CriteriaMet | Reason::Inconclusive, Some(check), ..) => {
+            (Reason::CriteriaNotMet, explain(check, "failed"))
         }
-        (reason::CRITERIA_MET, _, Some(check), _) => (reason::INCONCLUSIVE, explain(check, "is inconclusive")),
-        (reason::CRITERIA_MET, .., Some(check)) => (reason::NO_BASELINE, explain(check, "is inconclusive")),
+        (Reason::CriteriaMet, _, Some(check), _) => (Reason::Inconclusive, explain(check, "is inconclusive")),
+        (Reason::CriteriaMet, .., Some(check)) => (Reason::NoBaseline, explain(check, "is inconclusive")),
         _ => return (reason, format!("{message}; {counts}")),
     };
     (reason, format!("{cause}; {counts}; {message}"))
 }
 
-fn evaluate_criteria(plan: &Plan, status: &RunState) -> (&'static str, String) {
+fn evaluate_criteria(plan: &Plan, status: &RunState) -> (Reason, String) {
     let counts = &status.cycles;
     let (passed, trials) = (u64::from(counts.succeeded), trials(status));
     let mut summary = format!("{} of {} cycles succeeded", counts.succeeded, counts.completed);
@@ -146,41 +146,41 @@ fn evaluate_criteria(plan: &Plan, status: &RunState) -> (&'static str, String) {
     }
     if counts.succeeded == 0 && counts.failed == 0 {
         let cause = status.recent_cycles.last().map(|cycle| format!("; cycle {}: {}", cycle.number, cycle.reason));
-        return (reason::INCONCLUSIVE, format!("no cycle succeeded or failed{}", cause.unwrap_or_default()));
+        return (Reason::Inconclusive, format!("no cycle succeeded or failed{}", cause.unwrap_or_default()));
     }
     let Some(required) = plan.criteria.min_success_rate else {
         return if counts.failed > 0 {
-            (reason::CRITERIA_NOT_MET, format!("{summary}; all cycles must succeed{}", describe_last_failure(status)))
+            (Reason::CriteriaNotMet, format!("{summary}; all cycles must succeed{}", describe_last_failure(status)))
         } else if counts.inconclusive > 0 {
-            (reason::INCONCLUSIVE, format!("{summary}, {} inconclusive; all cycles must succeed", counts.inconclusive))
+            (Reason::Inconclusive, format!("{summary}, {} inconclusive; all cycles must succeed", counts.inconclusive))
         } else {
-            (reason::CRITERIA_MET, summary)
+            (Reason::CriteriaMet, summary)
         };
     };
     let Some(confidence) = plan.criteria.confidence else {
         return if rate(passed, trials).is_some_and(|rate| rate >= required) {
-            (reason::CRITERIA_MET, format!("{summary}; the required success rate is {required}"))
+            (Reason::CriteriaMet, format!("{summary}; the required success rate is {required}"))
         } else {
             let last = describe_last_failure(status);
-            (reason::CRITERIA_NOT_MET, format!("{summary}; the required success rate is {required}{last}"))
+            (Reason::CriteriaNotMet, format!("{summary}; the required success rate is {required}{last}"))
         };
     };
     let summary = format!("{summary}: {} at {confidence} confidence", status.success_rate);
     match rate_verdict(plan, passed, trials, required, confidence) {
-        Verdict::Passed => (reason::CRITERIA_MET, format!("{summary}; the required success rate is {required}")),
+        Verdict::Passed => (Reason::CriteriaMet, format!("{summary}; the required success rate is {required}")),
         Verdict::Failed => (
-            reason::CRITERIA_NOT_MET,
+            Reason::CriteriaNotMet,
             format!("{summary}; the required success rate is {required}{}", describe_last_failure(status)),
         ),
         Verdict::Inconclusive => (
-            reason::INCONCLUSIVE,
+            Reason::Inconclusive,
             format!("{summary}; more cycles are needed to confirm the required success rate of {required}"),
         ),
     }
 }
 
 /// Evaluates the criteria before the last cycle. Returns `None` if the run must continue.
-pub(super) fn evaluate_early(plan: &Plan, status: &RunState) -> Option<(&'static str, String)> {
+pub(super) fn evaluate_early(plan: &Plan, status: &RunState) -> Option<(Reason, String)> {
     if trials(status) == 0 {
         return None;
     }
@@ -203,30 +203,30 @@ fn is_settled_by_cycles(plan: &Plan, status: &RunState) -> bool {
         || monitor::longest_gap(plan, status).is_some_and(|gap| gap.is_long)
         || status.check_results().iter().any(|it| it.status.outcome != Outcome::Succeeded);
     match plan.criteria.early_stop {
-        _ if is_open && reason != reason::CRITERIA_NOT_MET => false,
+        _ if is_open && reason != Reason::CriteriaNotMet => false,
         // The sequential test can be evaluated after each cycle.
-        EarlyStop::Sequential => reason != reason::INCONCLUSIVE,
+        EarlyStop::Sequential => reason != Reason::Inconclusive,
         _ => settled_reason(plan, status) == Some(reason),
     }
 }
 
 /// Returns the reason of the verdict if the outcomes of the remaining cycles can't change it.
-fn settled_reason(plan: &Plan, status: &RunState) -> Option<&'static str> {
+fn settled_reason(plan: &Plan, status: &RunState) -> Option<Reason> {
     let (passed, trials) = (u64::from(status.cycles.succeeded), trials(status));
     let Some(required) = plan.criteria.min_success_rate else {
-        return (status.cycles.failed > 0).then_some(reason::CRITERIA_NOT_MET);
+        return (status.cycles.failed > 0).then_some(Reason::CriteriaNotMet);
     };
     let remaining = u64::from(plan.cycles?.saturating_sub(status.cycles.completed));
     let Some(confidence) = plan.criteria.confidence else {
         let reaches = |passed, trials| rate(passed, trials).is_some_and(|rate| rate >= required);
         let (worst, best) = (reaches(passed, trials + remaining), reaches(passed + remaining, trials + remaining));
-        let reason = if worst { reason::CRITERIA_MET } else { reason::CRITERIA_NOT_MET };
+        let reason = if worst { Reason::CriteriaMet } else { Reason::CriteriaNotMet };
         return (worst == best).then_some(reason);
     };
     Some(match soak_analysis::settled_verdict(passed, trials, remaining, required, confidence)? {
-        Verdict::Passed => reason::CRITERIA_MET,
-        Verdict::Failed => reason::CRITERIA_NOT_MET,
-        Verdict::Inconclusive => reason::INCONCLUSIVE,
+        Verdict::Passed => Reason::CriteriaMet,
+        Verdict::Failed => Reason::CriteriaNotMet,
+        Verdict::Inconclusive => Reason::Inconclusive,
     })
 }
 
@@ -261,7 +261,7 @@ pub(super) fn describe_last_failure(status: &RunState) -> String {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FinalStatus {
     pub phase: RunPhase,
-    pub reason: String,
+    pub reason: Reason,
     pub message: String,
 }
 
@@ -273,25 +273,25 @@ pub fn final_status(status: &RunState) -> FinalStatus {
 
 /// Returns the final phase of a run whose termination is set.
 pub(super) fn final_phase(status: &RunState) -> RunPhase {
-    let termination = status.termination.as_ref().map_or("", |termination| termination.reason.as_str());
+    let termination = status.termination.as_ref().map_or(&Reason::None, |termination| &termination.reason);
     let is_restored = status.cleanup_failure.is_none() && status.unreverted_injections.is_empty();
     match termination {
-        reason::ABORTED | reason::DELETED => RunPhase::Aborted,
-        reason::CRITERIA_MET | reason::DRY_RUN_SUCCEEDED if is_restored => RunPhase::Succeeded,
-        reason::INCONCLUSIVE | reason::NO_BASELINE if is_restored => RunPhase::Inconclusive,
+        Reason::Aborted | Reason::Deleted => RunPhase::Aborted,
+        Reason::CriteriaMet | Reason::DryRunSucceeded if is_restored => RunPhase::Succeeded,
+        Reason::Inconclusive | Reason::NoBaseline if is_restored => RunPhase::Inconclusive,
         _ => RunPhase::Failed,
     }
 }
 
 /// Returns the reason and the message of a finished run.
-pub(super) fn final_message(status: &RunState) -> (String, String) {
+pub(super) fn final_message(status: &RunState) -> (Reason, String) {
     let (mut reason, mut message) = status.termination.as_ref().map_or_else(
-        || (reason::INFRASTRUCTURE_ERROR.to_owned(), String::new()),
+        || (Reason::InfrastructureError, String::new()),
         |termination| (termination.reason.clone(), termination.message.clone()),
     );
-    let has_not_failed = [reason::CRITERIA_MET, reason::INCONCLUSIVE, reason::NO_BASELINE].contains(&reason.as_str());
+    let has_not_failed = [Reason::CriteriaMet, Reason::Inconclusive, Reason::NoBaseline].contains(&reason);
     if has_not_failed && final_phase(status) == RunPhase::Failed {
-        reason = if status.cleanup_failure.is_some() { reason::CLEANUP_FAILED } else { reason::LEFT_BEHIND }.into();
+        reason = if status.cleanup_failure.is_some() { Reason::CleanupFailed } else { Reason::LeftBehind };
     }
     if let Some(failure) = &status.cleanup_failure {
         message = format!("{message}; the cleanup failed: {}: {}", failure.reason, failure.message);

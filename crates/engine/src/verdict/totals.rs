@@ -10,6 +10,7 @@ use crate::{
 };
 use soak_analysis::Sketch;
 use soak_api::{
+    Reason,
     checkpoint::{
         CycleSummary, MAX_LAST_OUTPUTS, MAX_METRICS, Metric, Outcome, OutputValue, RECENT_CYCLES, RunState,
         SectionKind, SectionStatus, StepStatus,
@@ -33,7 +34,7 @@ pub(crate) fn add_section(plan: &Plan, section: SectionStatus, status: &mut RunS
                 let failure = section.failure.unwrap_or_default();
                 crate::run::terminate(
                     status,
-                    soak_api::names::reason::SETUP_FAILED,
+                    Reason::SetupFailed,
                     &format!("the setup failed: {}: {}", failure.reason, failure.message),
                     context,
                 );

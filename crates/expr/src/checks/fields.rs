@@ -6,8 +6,8 @@ use serde::{Deserialize, de::value};
 
 use super::types::Type;
 use soak_api::{
+    Reason,
     checkpoint::{FailureClass, Outcome, StepState},
-    names::reason,
 };
 
 /// Variables that map names to entries, each with the fields of an entry.
@@ -87,7 +87,7 @@ impl<'a> Field<'a> {
             ("failure", "class") => FailureClass::deserialize(input).err(),
             // Kubelets add their own reasons, so an unknown reason is not a mistake.
             ("steps" | "failure", "reason") => {
-                let (known, _) = reason::ALL.iter().find(|(known, _)| known.eq_ignore_ascii_case(text))?;
+                let (known, _) = Reason::ALL.iter().find(|(known, _)| known.eq_ignore_ascii_case(text))?;
                 return (*known != text).then(|| format!("reasons are case-sensitive; write \"{known}\""));
             }
             _ if self.infer() == Ok(Type::Int) => {

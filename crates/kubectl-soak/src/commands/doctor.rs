@@ -18,9 +18,9 @@ use crate::{
     output::advice,
 };
 use soak_api::{
-    ConditionStatus, SoakRun, SoakSchedule,
+    ConditionStatus, Reason, SoakRun, SoakSchedule,
     checkpoint::RunPhase,
-    names::{GROUP, condition_type, label, reason},
+    names::{GROUP, condition_type, label},
     status::condition,
 };
 use soak_expr::parse_quantity;
@@ -35,14 +35,14 @@ const OPERATOR: &str = "app.kubernetes.io/part-of=soak-operator";
 /// Time in which a working operator writes the first status of a run.
 const REACTION_SECONDS: i64 = 10;
 /// Reasons of steps whose pods can't start.
-const START_FAILURES: [&str; 7] = [
-    reason::IMAGE_PULL_BACK_OFF,
-    reason::INVALID_IMAGE_NAME,
-    reason::ERR_IMAGE_NEVER_PULL,
-    reason::CREATE_CONTAINER_CONFIG_ERROR,
-    reason::UNSCHEDULABLE,
-    reason::QUOTA_EXCEEDED,
-    reason::WEBHOOK_UNAVAILABLE,
+const START_FAILURES: [Reason; 7] = [
+    Reason::ImagePullBackOff,
+    Reason::InvalidImageName,
+    Reason::ErrImageNeverPull,
+    Reason::CreateContainerConfigError,
+    Reason::Unschedulable,
+    Reason::QuotaExceeded,
+    Reason::WebhookUnavailable,
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -73,7 +73,7 @@ impl Finding {
     }
 
     /// Returns a problem with the documented fix for its reason.
-    fn with_reason(subject: &str, reason: &str, message: &str) -> Self {
+    fn with_reason(subject: &str, reason: &Reason, message: &str) -> Self {
         Self { fix: advice::fix(reason), ..Self::new(State::Problem, format!("{subject}: {reason}: {message}")) }
     }
 }
@@ -296,7 +296,7 @@ async fn check_admission(cluster: &Cluster) -> Findings {
             Finding::problem(message, "Select another namespace with --namespace")
         }
         Err(ApiFailure { class: Class::WebhookUnavailable, message, .. }) => {
-            Finding::with_reason("Sample pod", reason::WEBHOOK_UNAVAILABLE, &message)
+            Finding::with_reason("Sample pod", &Reason::WebhookUnavailable, &message)
         }
         // The pods of steps have other images, resources and creators, so a policy may accept them.
         Err(failure) => Finding::new(State::Unknown, format!("The API server rejects a sample pod: {failure}")),
@@ -328,22 +328,22 @@ fn diagnose_run(run: &SoakRun) -> Option<Finding> {
         return None;
     }
     let mut steps = status.current_section.iter().flat_map(|section| &section.phases).flat_map(|phase| &phase.steps);
-    if let Some(step) = steps.find(|step| START_FAILURES.contains(&step.reason.as_str())) {
+    if let Some(step) = steps.find(|step| START_FAILURES.contains(&step.reason)) {
         return Some(Finding::with_reason(&format!("{name}, step {}", step.name), &step.reason, &step.message));
     }
     if let Some(cycle) = status.recent_cycles.last()
         && let Some((reason, message)) = cycle.failure()
         && START_FAILURES.contains(&reason)
     {
-        return Some(Finding::with_reason(&format!("{name}, cycle {}", cycle.number), reason, message));
+        return Some(Finding::with_reason(&format!("{name}, cycle {}", cycle.number), &reason, message));
     }
     let stalled = condition::find(&status.conditions, condition_type::STALLED);
     let is_blocked = if status.phase.is_final() {
         status.phase == RunPhase::Failed && verdict_code(&status) == NO_VERDICT
     } else if let Some(stalled) = stalled.filter(|it| it.status == ConditionStatus::True) {
-        return Some(Finding::with_reason(&name, &stalled.reason, &stalled.message));
+        return Some(Finding::with_reason(&name, &stalled.reason.as_str().into(), &stalled.message));
     } else {
-        status.suspended_at.is_some() || (status.started_at.is_none() && status.reason != reason::VALIDATING)
+        status.suspended_at.is_some() || (status.started_at.is_none() && status.reason != Reason::Validating)
     };
     is_blocked.then(|| Finding::with_reason(&name, &status.reason, &status.message))
 }
@@ -353,7 +353,7 @@ async fn check_schedules(cluster: &Cluster) -> Findings {
     let problems = schedules.iter().filter_map(|schedule| {
         let name = schedule.name_any();
         match schedule.status.as_ref().and_then(|status| condition::find(&status.conditions, condition_type::READY)) {
-            Some(ready) if ready.reason == reason::SCHEDULED => None,
+            Some(ready) if ready.reason == Reason::Scheduled.as_str() => None,
             Some(ready) if ready.status != ConditionStatus::Unknown => {
                 Some(Finding::new(State::Problem, format!("{name}: {}: {}", ready.reason, ready.message)))
             }
@@ -370,7 +370,7 @@ mod tests {
     #[test]
     fn all_start_failures_have_fix() {
         for reason in START_FAILURES {
-            assert!(advice::fix(reason).is_some(), "{reason}");
+            assert!(advice::fix(&reason).is_some(), "{reason}");
         }
     }
 

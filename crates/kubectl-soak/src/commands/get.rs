@@ -24,9 +24,9 @@ use crate::{
     report::format,
 };
 use soak_api::{
-    FailureInjection, RunState, SoakRun,
+    FailureInjection, Reason, RunState, SoakRun,
     checkpoint::{AlertState, LoadStatus, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
-    names::{label, reason},
+    names::label,
     text::printable,
 };
 use soak_limits::clock;
@@ -287,7 +287,7 @@ fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static s
             "Message",
             [&*status.reason, &*status.message]
                 .into_iter()
-                .filter(|it| !["", reason::RUNNING].contains(it))
+                .filter(|it| !["", Reason::Running.as_str()].contains(it))
                 .collect::<Vec<_>>()
                 .join(": "),
         ),
@@ -396,7 +396,7 @@ fn step_row(step: &StepStatus, now: DateTime<Utc>) -> Row {
     let retry = step.retry_at.filter(|at| step.state == StepState::Waiting && *at > now);
     let retry = retry.map(|at| format!("retry in {}", elapsed(now, at))).unwrap_or_default();
     let pod = step.pod.as_ref().filter(|_| step.state.is_live()).map(|pod| format!("pod {pod}")).unwrap_or_default();
-    let parts = [attempt, retry, pod, step.reason.clone(), step.message.clone()];
+    let parts = [attempt, retry, pod, step.reason.to_string(), step.message.clone()];
     Row {
         depth: 2,
         name: step.name.clone(),

@@ -33,8 +33,7 @@ use crate::{
 pub use arguments::Arguments;
 use arguments::{Baseline, ClusterCommand, ClusterOptions, Command, DataFormat, DebugCommand, WaitOptions};
 use soak_api::{
-    Duration, RunState, SoakRun, checkpoint::RunPhase, names::reason, records::SummaryRecord,
-    spec::soakschedule::History,
+    Duration, Reason, RunState, SoakRun, checkpoint::RunPhase, records::SummaryRecord, spec::soakschedule::History,
 };
 use soak_limits::clock;
 
@@ -45,12 +44,12 @@ const NO_VERDICT: u8 = 4;
 /// Exit code for a run that did not finish in time.
 const TIMEOUT: u8 = 5;
 /// Reasons of failed runs whose system under test did not meet its criteria.
-const VERDICT_REASONS: [&str; 5] = [
-    reason::CRITERIA_NOT_MET,
-    reason::FAILURE_POLICY_EXCEEDED,
-    reason::ALERT_FIRING,
-    reason::DEADLINE_EXCEEDED,
-    reason::CLEANUP_FAILED,
+const VERDICT_REASONS: [Reason; 5] = [
+    Reason::CriteriaNotMet,
+    Reason::FailurePolicyExceeded,
+    Reason::AlertFiring,
+    Reason::DeadlineExceeded,
+    Reason::CleanupFailed,
 ];
 
 /// Failure of a command.
@@ -399,7 +398,7 @@ async fn wait_for_verdict(
 fn verdict_code(status: &RunState) -> u8 {
     match status.phase {
         RunPhase::Succeeded => 0,
-        RunPhase::Failed if VERDICT_REASONS.contains(&status.reason.as_str()) => FAILED,
+        RunPhase::Failed if VERDICT_REASONS.contains(&status.reason) => FAILED,
         _ => NO_VERDICT,
     }
 }
@@ -632,12 +631,12 @@ mod tests {
     fn exit_code_distinguishes_failed_system_from_failed_environment() {
         let code =
             |phase, reason: &str| verdict_code(&RunState { phase, reason: reason.into(), ..RunState::default() });
-        assert_eq!(code(RunPhase::Succeeded, reason::CRITERIA_MET), 0);
-        assert_eq!(code(RunPhase::Failed, reason::CRITERIA_NOT_MET), 3);
-        assert_eq!(code(RunPhase::Failed, reason::INVALID_SPEC), 4);
-        assert_eq!(code(RunPhase::Failed, reason::INFRASTRUCTURE_ERROR), 4);
-        assert_eq!(code(RunPhase::Aborted, reason::ABORTED), 4);
-        assert_eq!(code(RunPhase::Inconclusive, reason::INCONCLUSIVE), 4);
+        assert_eq!(code(RunPhase::Succeeded, "CriteriaMet"), 0);
+        assert_eq!(code(RunPhase::Failed, "CriteriaNotMet"), 3);
+        assert_eq!(code(RunPhase::Failed, "InvalidSpec"), 4);
+        assert_eq!(code(RunPhase::Failed, "InfrastructureError"), 4);
+        assert_eq!(code(RunPhase::Aborted, "Aborted"), 4);
+        assert_eq!(code(RunPhase::Inconclusive, "Inconclusive"), 4);
     }
 
     /// Output that rejects all writes.

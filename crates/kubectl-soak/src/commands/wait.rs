@@ -8,9 +8,8 @@ use kube::runtime::{WatchStreamExt, watcher};
 use super::{CliError, print, warn};
 use crate::cluster::Cluster;
 use soak_api::{
-    RunState, SoakRun,
+    Reason, RunState, SoakRun,
     checkpoint::{AlertState, RunPhase},
-    names::reason,
 };
 
 /// Time after which the caller is called again although the run has not changed, because remaining times have.
@@ -73,7 +72,7 @@ pub fn progress(status: &RunState) -> String {
     let cycles = if progress.is_empty() { String::new() } else { format!(", {progress} cycles, {failed} failed") };
     // The reason why a run waits. The message of an active run changes with each step.
     let is_waiting = matches!(phase, RunPhase::Pending | RunPhase::Validating)
-        || [reason::SUSPENDED, reason::HELD_ON_FAILURE].contains(&cause.as_str());
+        || [Reason::Suspended, Reason::HeldOnFailure].contains(cause);
     let explains = phase.is_final() || (is_waiting && !message.is_empty());
     let last_cycle = status.recent_cycles.last().filter(|cycle| !cycle.reason.is_empty());
     let detail = match (&status.termination, last_cycle) {

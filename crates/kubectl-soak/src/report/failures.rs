@@ -11,8 +11,8 @@ use super::{
 };
 use soak_analysis::{Association, Failures, associations};
 use soak_api::{
+    Reason,
     checkpoint::{Outcome, PreviousAttempt, SectionKind, StepState},
-    names::reason,
     records::{ArtifactRecord, CycleRecord, StepRecord},
 };
 
@@ -71,7 +71,7 @@ fn tolerated_failures(record: &CycleRecord, phase: &str, step: &StepRecord) -> V
         }
         (StepState::Succeeded | StepState::Stopped | StepState::Skipped, _) => failed_attempts(step)
             .map(|attempt| FailureGroup {
-                reason: attempt.reason.clone(),
+                reason: attempt.reason.to_string(),
                 message: attempt.message.clone(),
                 started_at: Some(attempt.started_at),
                 pod: attempt.pod.clone(),
@@ -86,7 +86,7 @@ fn tolerated_failures(record: &CycleRecord, phase: &str, step: &StepRecord) -> V
 
 /// Returns the earlier attempts of a step that have failed. An attempt that the operator never started says nothing about the step.
 pub(super) fn failed_attempts(step: &StepRecord) -> impl Iterator<Item = &PreviousAttempt> {
-    step.previous_attempts.iter().filter(|attempt| attempt.reason != reason::ATTEMPT_LOST)
+    step.previous_attempts.iter().filter(|attempt| attempt.reason != Reason::AttemptLost)
 }
 
 fn group<'a>(failures: impl Iterator<Item = (&'a CycleRecord, FailureGroup)>) -> Vec<FailureGroup> {
@@ -142,7 +142,7 @@ fn describe_failure(record: &CycleRecord) -> FailureGroup {
     let mut group = FailureGroup {
         section: record.section,
         phase: phase.to_owned(),
-        reason: failure.reason,
+        reason: failure.reason.to_string(),
         message: failure.message,
         started_at: Some(record.started_at),
         exit_code: failure.exit_code,
@@ -156,9 +156,9 @@ fn describe_failure(record: &CycleRecord) -> FailureGroup {
 
 fn add_step(group: &mut FailureGroup, step: &StepRecord) {
     group.step.clone_from(&step.name);
-    for (to, from) in [(&mut group.reason, &step.reason), (&mut group.message, &step.message)] {
+    for (to, from) in [(&mut group.reason, step.reason.as_str()), (&mut group.message, &step.message)] {
         if !from.is_empty() {
-            to.clone_from(from);
+            from.clone_into(to);
         }
     }
     group.started_at = step.started_at.or(group.started_at);

@@ -98,7 +98,7 @@ fn section_record(
             finished_at: Some(time_at(to)),
             seconds: Some(to - from),
             pending_seconds: Some(0.5),
-            reason: String::new(),
+            reason: soak_api::Reason::None,
             message: String::new(),
             transient: None,
             class: None,

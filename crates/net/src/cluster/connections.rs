@@ -18,7 +18,7 @@ use super::{
     remote,
 };
 use crate::request::Networks;
-use soak_api::{checkpoint::is_same_cluster, outages::Outages};
+use soak_api::{Reason, checkpoint::is_same_cluster, outages::Outages};
 use soak_limits::fair::{self, NAMESPACE};
 
 /// Reference to a kubeconfig.
@@ -36,7 +36,7 @@ pub struct ConnectionHealth {
     /// Whether the API server responds and accepts the credentials.
     pub is_reachable: bool,
     /// Machine-readable reason in CamelCase.
-    pub reason: String,
+    pub reason: Reason,
     /// Human-readable cause.
     pub message: String,
     /// Version of the API server, if it is known.
@@ -182,7 +182,7 @@ impl RemoteLease {
 
     /// Sets the reason why the connection is unavailable.
     #[cfg(any(test, feature = "testing"))]
-    pub fn set_reason(&self, reason: &str) {
+    pub fn set_reason(&self, reason: impl Into<Reason>) {
         lock(&self.connection.state).health.reason = reason.into();
     }
 }

@@ -2,7 +2,7 @@
 
 use kube::core::Status;
 
-use soak_api::{limits, names::reason, text};
+use soak_api::{Reason, limits, text};
 
 /// Maximum length of the message of a failure in bytes. Failures are stored and copied, and a hostile server can return megabytes.
 const MAX_MESSAGE: usize = 4_096;
@@ -47,23 +47,23 @@ pub enum Class {
 
 impl Class {
     /// Returns the machine-readable reason for conditions, failures and metrics.
-    pub const fn reason(self) -> &'static str {
+    pub const fn reason(self) -> Reason {
         match self {
-            Self::Transient => reason::SERVER_UNAVAILABLE,
-            Self::Conflict => reason::CONFLICT,
-            Self::AlreadyExists => reason::ALREADY_EXISTS,
-            Self::NotFound => reason::NOT_FOUND,
-            Self::Forbidden => reason::PERMISSION_DENIED,
-            Self::ImpersonationDenied => reason::IMPERSONATION_DENIED,
-            Self::AccountMissing => reason::SERVICE_ACCOUNT_NOT_FOUND,
-            Self::QuotaExceeded => reason::QUOTA_EXCEEDED,
-            Self::NamespaceTerminating => reason::NAMESPACE_TERMINATING,
-            Self::PodSecurity => reason::POD_SECURITY,
-            Self::AdmissionDenied => reason::ADMISSION_DENIED,
-            Self::WebhookUnavailable => reason::WEBHOOK_UNAVAILABLE,
-            Self::Invalid => reason::INVALID,
-            Self::OutOfMemory => reason::OUT_OF_MEMORY,
-            Self::Other => reason::SERVER_ERROR,
+            Self::Transient => Reason::ServerUnavailable,
+            Self::Conflict => Reason::Conflict,
+            Self::AlreadyExists => Reason::AlreadyExists,
+            Self::NotFound => Reason::NotFound,
+            Self::Forbidden => Reason::PermissionDenied,
+            Self::ImpersonationDenied => Reason::ImpersonationDenied,
+            Self::AccountMissing => Reason::ServiceAccountNotFound,
+            Self::QuotaExceeded => Reason::QuotaExceeded,
+            Self::NamespaceTerminating => Reason::NamespaceTerminating,
+            Self::PodSecurity => Reason::PodSecurity,
+            Self::AdmissionDenied => Reason::AdmissionDenied,
+            Self::WebhookUnavailable => Reason::WebhookUnavailable,
+            Self::Invalid => Reason::Invalid,
+            Self::OutOfMemory => Reason::OutOfMemory,
+            Self::Other => Reason::ServerError,
         }
     }
 

@@ -239,7 +239,7 @@ fn run_key(pod: &PodSummary) -> RunKey {
 }
 
 fn log_failure(failure: &ApiFailure) {
-    tracing::warn!(reason = failure.class.reason(), error = %failure, "pod watch failed; restarting it");
+    tracing::warn!(reason = %failure.class.reason(), error = %failure, "pod watch failed; restarting it");
 }
 
 impl PodIndex {

@@ -29,7 +29,7 @@ use super::{
     watch_loop::{WatchSelector, watch_objects},
 };
 use crate::request::Networks;
-use soak_api::{checkpoint::is_same_cluster, names::reason, outages::Outages, text};
+use soak_api::{Reason, checkpoint::is_same_cluster, outages::Outages, text};
 use soak_limits::{
     LIMITS, clock,
     fair::{self, FairPermit},
@@ -162,7 +162,7 @@ impl ConnectionTask {
         let _permit = self.acquire_permit().await;
         let (sender, mut secret) = watch::channel(SecretObservation::Unknown);
         let Ok(client) = self.operator_cluster.clients.client(&self.account) else {
-            return self.update_health(unhealthy(reason::INVALID, "the service account name is invalid"));
+            return self.update_health(unhealthy(Reason::Invalid, "the service account name is invalid"));
         };
         let _follower = AbortOnDrop(self.watch_secret(client, sender));
         let check = Arc::new(Notify::new());
@@ -233,9 +233,9 @@ impl ConnectionTask {
                 connection.published_identity = Some(identity);
             }
             Err(failure) if failure.is_gateway_denial() => {
-                return unhealthy(reason::UNAUTHORIZED, &failure.message);
+                return unhealthy(Reason::Unauthorized, &failure.message);
             }
-            Err(failure) => return unhealthy(reason::UNREACHABLE, &failure.message),
+            Err(failure) => return unhealthy(Reason::Unreachable, &failure.message),
         }
         health
     }
@@ -255,7 +255,7 @@ impl ConnectionTask {
         }
         let message =
             format!("waiting for other connections to end; namespaces share {}", LIMITS.connections.capacity());
-        self.update_health(unhealthy(reason::CONNECTING, &message));
+        self.update_health(unhealthy(Reason::Connecting, &message));
         LIMITS.connections.acquire(&self.limited_namespace).await
     }
 
@@ -310,10 +310,10 @@ impl ConnectionTask {
             SecretObservation::Unknown => return Ok(None),
             SecretObservation::Failed(failure) => return Err(unhealthy(failure.class.reason(), &failure.message)),
             SecretObservation::Missing => {
-                return Err(unhealthy(reason::SECRET_NOT_FOUND, &format!("Secret {secret_name} does not exist")));
+                return Err(unhealthy(Reason::SecretNotFound, &format!("Secret {secret_name} does not exist")));
             }
             SecretObservation::NoKey => {
-                return Err(unhealthy(reason::SECRET_INVALID, &format!("Secret {secret_name} has no key {key}")));
+                return Err(unhealthy(Reason::SecretInvalid, &format!("Secret {secret_name} has no key {key}")));
             }
             SecretObservation::Present { digest, text } => (digest, text),
         };
@@ -321,7 +321,7 @@ impl ConnectionTask {
             return Ok(Some(same));
         }
         let bad = |problem: &str| {
-            unhealthy(reason::SECRET_INVALID, &format!("invalid kubeconfig in Secret {secret_name}: {problem}"))
+            unhealthy(Reason::SecretInvalid, &format!("invalid kubeconfig in Secret {secret_name}: {problem}"))
         };
         let config = kubeconfig::read(&text, &self.networks).await.map_err(|error| bad(&error.to_string()))?;
         let endpoint = endpoint_identity(&config);
@@ -357,14 +357,14 @@ impl ConnectionTask {
         match timeout(CHECK_TIMEOUT, client.apiserver_version()).await {
             Ok(Ok(info)) => ConnectionHealth {
                 is_reachable: true,
-                reason: reason::REACHABLE.into(),
+                reason: Reason::Reachable,
                 message: String::new(),
                 version: Some(text::cut(&info.git_version, MAX_VERSION)),
                 latency_milliseconds: i64::try_from(began.elapsed().as_millis()).ok(),
                 ..ConnectionHealth::default()
             },
             Ok(Err(kube::Error::Api(status))) if status.code == 401 => unhealthy(
-                reason::UNAUTHORIZED,
+                Reason::Unauthorized,
                 &format!(
                     "the API server rejects the credentials in Secret {}/{}",
                     self.account.namespace, self.kubeconfig_ref.secret
@@ -372,11 +372,11 @@ impl ConnectionTask {
             ),
             // The server responds, but does not reveal its version.
             Ok(Err(kube::Error::Api(status))) if status.code == 403 => {
-                ConnectionHealth { is_reachable: true, reason: reason::REACHABLE.into(), ..ConnectionHealth::default() }
+                ConnectionHealth { is_reachable: true, reason: Reason::Reachable, ..ConnectionHealth::default() }
             }
-            Ok(Err(error)) => unhealthy(reason::UNREACHABLE, &classify(&error).message),
+            Ok(Err(error)) => unhealthy(Reason::Unreachable, &classify(&error).message),
             Err(_) => unhealthy(
-                reason::UNREACHABLE,
+                Reason::Unreachable,
                 &format!("the API server did not respond within {} s", CHECK_TIMEOUT.as_secs()),
             ),
         }
@@ -411,10 +411,10 @@ fn read_secret(secret: Secret, key: &str) -> SecretObservation {
 
 /// Returns the health of a connection before the first check.
 pub(super) fn connecting_health() -> ConnectionHealth {
-    unhealthy(reason::CONNECTING, "connecting to the cluster")
+    unhealthy(Reason::Connecting, "connecting to the cluster")
 }
 
-fn unhealthy(reason: &str, message: &str) -> ConnectionHealth {
+fn unhealthy(reason: impl Into<Reason>, message: &str) -> ConnectionHealth {
     ConnectionHealth { reason: reason.into(), message: message.into(), ..ConnectionHealth::default() }
 }
 

@@ -14,7 +14,7 @@ use reqwest::{
 };
 use serde_json::{Map, Value, json};
 
-use soak_api::{limits, names::reason};
+use soak_api::{Reason, limits};
 use soak_limits::{
     LIMITS,
     fair::{self, FairPermit, NAMESPACE},
@@ -108,7 +108,7 @@ fn parse_headers<'a>(headers: impl IntoIterator<Item = (&'a str, &'a str)>) -> R
 #[error("{message}")]
 pub struct RequestFailure {
     /// Machine-readable reason in CamelCase.
-    pub reason: &'static str,
+    pub reason: Reason,
     /// Human-readable cause with the address of the server.
     pub message: String,
     /// Whether a retry may succeed.
@@ -116,16 +116,16 @@ pub struct RequestFailure {
 }
 
 impl RequestFailure {
-    fn permanent(reason: &'static str, message: String) -> Self {
+    fn permanent(reason: Reason, message: String) -> Self {
         Self { reason, message, transient: false }
     }
 
     fn out_of_memory(error: &OutOfMemory) -> Self {
-        Self { reason: reason::OUT_OF_MEMORY, message: error.to_string(), transient: true }
+        Self { reason: Reason::OutOfMemory, message: error.to_string(), transient: true }
     }
 
     fn forbidden_host(refused: &HostError) -> Self {
-        Self::permanent(reason::ADDRESS_FORBIDDEN, refused.to_string())
+        Self::permanent(Reason::AddressForbidden, refused.to_string())
     }
 }
 
@@ -157,12 +157,12 @@ fn http_client(
         }));
     if let Some(authority) = authority {
         let certificates = Certificate::from_pem_bundle(authority.as_bytes())
-            .map_err(|error| RequestFailure::permanent(reason::INVALID, format!("caBundle: {error}")))?;
+            .map_err(|error| RequestFailure::permanent(Reason::Invalid, format!("caBundle: {error}")))?;
         builder = builder.tls_certs_merge(certificates);
     }
     let client = builder.build().map_err(|error| {
         RequestFailure::permanent(
-            reason::INFRASTRUCTURE_ERROR,
+            Reason::InfrastructureError,
             format!("failed to create the HTTP client: {}", root_cause(&error)),
         )
     })?;
@@ -298,7 +298,7 @@ fn classify_error(url: &Url, error: &reqwest::Error) -> RequestFailure {
         }
         source = current.source();
     }
-    let reason = if error.is_connect() { reason::CONNECTION_FAILED } else { reason::REQUEST_FAILED };
+    let reason = if error.is_connect() { Reason::ConnectionFailed } else { Reason::RequestFailed };
     // The path and the query of the URL can contain secrets.
     RequestFailure {
         reason,

@@ -14,7 +14,7 @@ use crate::cluster::{
     error::{ApiFailure, Class, classify_status},
 };
 use soak_api::{
-    names::reason,
+    Reason,
     spec::step::{Header, HttpService, Scheme, is_service_path},
 };
 
@@ -104,13 +104,13 @@ impl ServiceRequest {
                 Some(next) if redirects < MAX_REDIRECTS => (path, redirects) = (next, redirects + 1),
                 Some(_) => {
                     let message = format!("Service {}: more than {MAX_REDIRECTS} redirects", self.title);
-                    return Ok(Err(RequestFailure { reason: reason::REQUEST_FAILED, message, transient: true }));
+                    return Ok(Err(RequestFailure { reason: Reason::RequestFailed, message, transient: true }));
                 }
                 None => break http::Response::from_parts(parts, body),
             }
         };
         let interrupted = |error: kube::Error| RequestFailure {
-            reason: reason::REQUEST_FAILED,
+            reason: Reason::RequestFailed,
             message: format!("Service {}: {}", self.title, ApiFailure::from(error).message),
             transient: true,
         };
@@ -118,7 +118,7 @@ impl ServiceRequest {
             Ok(response) => match api_server_error(&response) {
                 Some(failure) if failure.class == Class::Transient || failure.is_not_found() => {
                     Ok(Err(RequestFailure {
-                        reason: reason::CONNECTION_FAILED,
+                        reason: Reason::ConnectionFailed,
                         message: format!("the API server can't reach Service {}: {}", self.title, failure.message),
                         transient: true,
                     }))
@@ -256,7 +256,10 @@ mod tests {
             assert_eq!(requests.len(), 1, "a POST request is not repeated");
         }
         let (result, requests) = send("GET", json!({"name": "shop", "port": 80}), |_| (302, "", Value::Null)).await;
-        assert_eq!((result.unwrap().unwrap_err().reason, requests.len()), (reason::REQUEST_FAILED, MAX_REDIRECTS + 1));
+        assert_eq!(
+            (result.unwrap().unwrap_err().reason.as_str(), requests.len()),
+            ("RequestFailed", MAX_REDIRECTS + 1)
+        );
     }
 
     #[tokio::test]
@@ -276,13 +279,13 @@ mod tests {
         };
         let endpoints = status(503, "no endpoints available for service \"shop\"", &Value::Null);
         let failure = get(503, endpoints).await.unwrap().unwrap_err();
-        assert_eq!((failure.reason, failure.transient), (reason::CONNECTION_FAILED, true));
+        assert_eq!((failure.reason.as_str(), failure.transient), ("ConnectionFailed", true));
         assert_eq!(
             failure.message,
             "the API server can't reach Service team/shop: no endpoints available for service \"shop\""
         );
         let missing = status(404, "services \"shop\" not found", &json!({"name": "shop", "kind": "services"}));
-        assert_eq!(get(404, missing).await.unwrap().unwrap_err().reason, reason::CONNECTION_FAILED);
+        assert_eq!(get(404, missing).await.unwrap().unwrap_err().reason, "ConnectionFailed");
         let text = r#"services "shop:80" is forbidden: User "system:serviceaccount:team:soak" cannot get resource "services/proxy" in API group "" in the namespace "team""#;
         let denied = status(403, text, &json!({"name": "shop:80", "kind": "services"}));
         let failure = get(403, denied).await.unwrap_err();

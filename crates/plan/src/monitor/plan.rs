@@ -4,8 +4,7 @@ use serde_json::{Value, json};
 
 use crate::run::{PlanError, RESPONSE_FIELDS, check_field};
 use soak_api::{
-    Duration,
-    names::reason,
+    Duration, Reason,
     spec::{
         monitor::{
             AlertPolicy, AlertRule, HttpMonitor, MAX_USAGE_MONITORS, Monitor, PodHealthMonitor, PodUsageMonitor,
@@ -233,7 +232,7 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         return Err(PlanError::new(format!("{path}.alerts"), format!("the name {} must be unique", duplicate.1.name)));
     }
     rules.push(RulePlan {
-        name: reason::MONITOR_FAILED.into(),
+        name: Reason::MonitorFailed.into(),
         when: None,
         // A single failed evaluation is not reported, so the next one needs time to finish.
         hold_duration: Duration::from_millis(u64::try_from(interval.as_std().as_millis() * 3 / 2).unwrap_or(u64::MAX)),
@@ -255,7 +254,7 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
 
 fn parse_rule(rule: &AlertRule, variables: &VariableNames, path: &str) -> Result<RulePlan, PlanError> {
     let AlertRule { name, when, hold, keep_firing_for, severity, policy } = rule;
-    if name == reason::MONITOR_FAILED {
+    if name == Reason::MonitorFailed.as_str() {
         return Err(PlanError::new(
             format!("{path}.name"),
             format!("{name} is reserved for monitors that can't be evaluated; use another name"),

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 
 use crate::{ObjectEvent, protocol::observations::MAX_OBSERVED_MESSAGE};
-use soak_api::{FailureInjection, checkpoint::StepState, outages::Outages, status::injection::JournalEntry, text};
+use soak_api::{
+    FailureInjection, Reason, checkpoint::StepState, outages::Outages, status::injection::JournalEntry, text,
+};
 
 /// Result of [`InjectionEffect::FindTargets`].
 #[derive(Clone, Debug, PartialEq)]
@@ -25,12 +27,12 @@ pub enum TargetSearch {
     /// The injection can't start yet, for example because the API server is unavailable, another injection claims a field, or too many
     /// injections are active.
     NotYet {
-        reason: String,
+        reason: Reason,
         message: String,
     },
     /// The injection can't start, for example because a limit forbids it, a permission is missing, or the API server rejects a patch.
     Rejected {
-        reason: String,
+        reason: Reason,
         message: String,
     },
 }
@@ -65,12 +67,12 @@ pub enum EntryObservation {
     Checked(Option<Box<Self>>),
     /// The fault was not injected, and never will be.
     NotInjected {
-        reason: String,
+        reason: Reason,
         message: String,
     },
     /// The fault is incomplete and can't be completed. It must be reverted.
     Failed {
-        reason: String,
+        reason: Reason,
         message: String,
     },
     /// The target has its previous state, which was verified.

@@ -7,6 +7,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use crate::monitor::MonitorObservation;
 use soak_analysis::load::Tick;
 use soak_api::{
+    Reason,
     checkpoint::{BaselineData, FailedPods, Failure, OutputValue, RecordRef, SectionKind, is_same_cluster},
     outages::Outages,
 };
@@ -34,7 +35,7 @@ pub struct StepResult {
     /// Failed pods of a Job, even if the Job has succeeded.
     pub failed_pods: Option<Box<FailedPods>>,
     /// Reason and message if the step had nothing to do. It counts as skipped unless it failed.
-    pub skipped: Option<Box<(String, String)>>,
+    pub skipped: Option<Box<(Reason, String)>>,
 }
 
 impl StepResult {
@@ -44,16 +45,16 @@ impl StepResult {
     }
 
     /// Returns a failure of the system under test, which an immediate retry would repeat.
-    pub fn failed(reason: impl Into<String>, message: impl Into<String>) -> Self {
+    pub fn failed(reason: impl Into<Reason>, message: impl Into<String>) -> Self {
         Self::with_failure(reason, message, false)
     }
 
     /// Returns a failure that a retry can resolve.
-    pub fn transient(reason: impl Into<String>, message: impl Into<String>) -> Self {
+    pub fn transient(reason: impl Into<Reason>, message: impl Into<String>) -> Self {
         Self::with_failure(reason, message, true)
     }
 
-    fn with_failure(reason: impl Into<String>, message: impl Into<String>, transient: bool) -> Self {
+    fn with_failure(reason: impl Into<Reason>, message: impl Into<String>, transient: bool) -> Self {
         let failure = Failure { reason: reason.into(), message: message.into(), transient, ..Failure::default() };
         Self { failure: Some(failure), ..Self::default() }
     }
@@ -81,12 +82,12 @@ pub enum StepObservation {
     ResultUnknown,
     /// The API server has rejected the object of the attempt for a reason that can pass, such as a quota. Nothing was created.
     Rejected {
-        reason: String,
+        reason: Reason,
         message: String,
     },
     /// The pod exists, but is not running yet.
     Pending {
-        reason: String,
+        reason: Reason,
         message: String,
     },
     Running {
@@ -112,12 +113,12 @@ pub enum Validation {
     /// The spec is accepted, and the runs in `criteria.baseline` were read.
     AcceptedWithBaseline(Box<BaselineData>),
     Invalid {
-        reason: String,
+        reason: Reason,
         message: String,
     },
     /// Something is missing that may still appear, such as a permission, a namespace or the API server itself.
     NotYet {
-        reason: String,
+        reason: Reason,
         message: String,
     },
 }
@@ -203,7 +204,7 @@ pub struct WorkerObservation {
 pub struct ClusterObservation {
     /// Whether the API server responds and accepts the credentials.
     pub reachable: bool,
-    pub reason: String,
+    pub reason: Reason,
     pub message: String,
     pub version: Option<String>,
     pub latency_milliseconds: Option<i64>,

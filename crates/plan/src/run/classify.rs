@@ -5,70 +5,70 @@ use std::sync::Arc;
 use super::check_field;
 use crate::PlanError;
 use soak_api::{
+    Reason,
     checkpoint::{Failure, FailureClass},
-    names::reason,
     spec::soakrun::FailureRule,
 };
 use soak_expr::{Condition, Scope, VariableNames};
 
 /// Reasons of failures that the operator or the cluster caused, not the system under test.
-const INFRASTRUCTURE: &[&str] = &[
-    reason::INFRASTRUCTURE_ERROR,
-    reason::PERMISSION_DENIED,
-    reason::ADDRESS_FORBIDDEN,
-    reason::CLUSTER_UNREACHABLE,
-    reason::IMPERSONATION_DENIED,
-    reason::SERVICE_ACCOUNT_NOT_FOUND,
-    reason::NAMESPACE_TERMINATING,
-    reason::POD_SECURITY,
-    reason::STOP_TIMEOUT,
-    reason::ALREADY_EXISTS,
-    reason::TOO_MANY_OBJECTS,
-    reason::OUT_OF_MEMORY,
-    reason::INVALID_EXPRESSION,
-    reason::ATTEMPT_LOST,
-    reason::RESULT_UNKNOWN,
-    reason::MONITOR_FAILED,
+const INFRASTRUCTURE: &[Reason] = &[
+    Reason::InfrastructureError,
+    Reason::PermissionDenied,
+    Reason::AddressForbidden,
+    Reason::ClusterUnreachable,
+    Reason::ImpersonationDenied,
+    Reason::ServiceAccountNotFound,
+    Reason::NamespaceTerminating,
+    Reason::PodSecurity,
+    Reason::StopTimeout,
+    Reason::AlreadyExists,
+    Reason::TooManyObjects,
+    Reason::OutOfMemory,
+    Reason::InvalidExpression,
+    Reason::AttemptLost,
+    Reason::ResultUnknown,
+    Reason::MonitorFailed,
     // The fault was never injected, for example because the target doesn't exist.
-    reason::INJECTION_FAILED,
+    Reason::InjectionFailed,
     // A user or another client has changed the fault or the step.
-    reason::HALTED,
-    reason::ABORTED,
-    reason::DELETED,
-    reason::TARGET_MODIFIED,
-    reason::LEFT_BEHIND,
+    Reason::Halted,
+    Reason::Aborted,
+    Reason::Deleted,
+    Reason::TargetModified,
+    Reason::LeftBehind,
 ];
 
 /// Reasons why a pod can't start.
-const NOT_STARTED: [&str; 7] = [
-    reason::IMAGE_PULL_BACK_OFF,
-    reason::INVALID_IMAGE_NAME,
-    reason::ERR_IMAGE_NEVER_PULL,
-    reason::CREATE_CONTAINER_CONFIG_ERROR,
-    reason::CREATE_CONTAINER_ERROR,
-    reason::RUN_CONTAINER_ERROR,
-    reason::UNSCHEDULABLE,
+const NOT_STARTED: [Reason; 7] = [
+    Reason::ImagePullBackOff,
+    Reason::InvalidImageName,
+    Reason::ErrImageNeverPull,
+    Reason::CreateContainerConfigError,
+    Reason::CreateContainerError,
+    Reason::RunContainerError,
+    Reason::Unschedulable,
 ];
 
 /// Returns whether a failure says nothing about the system under test and doesn't go away without a change.
 pub fn is_infrastructure(failure: &Failure) -> bool {
-    failure.class == Some(FailureClass::Infrastructure) || NOT_STARTED.contains(&failure.reason.as_str())
+    failure.class == Some(FailureClass::Infrastructure) || NOT_STARTED.contains(&failure.reason)
 }
 
 /// Returns whether a reason means that the operator can't reach an API server.
-pub fn is_outage(reason: &str) -> bool {
-    [reason::SERVER_UNAVAILABLE, reason::CLUSTER_UNREACHABLE].contains(&reason)
+pub fn is_outage(reason: &Reason) -> bool {
+    [Reason::ServerUnavailable, Reason::ClusterUnreachable].contains(reason)
 }
 
 /// Reasons why a run is interrupted, or why a cycle has tested nothing.
-const INTERRUPTED: [&str; 5] =
-    [reason::NO_EFFECT, reason::ABORTED, reason::DELETED, reason::SPEC_CHANGED, reason::ALL_STEPS_SKIPPED];
+const INTERRUPTED: [Reason; 5] =
+    [Reason::NoEffect, Reason::Aborted, Reason::Deleted, Reason::SpecChanged, Reason::AllStepsSkipped];
 
 /// Returns whether a section or phase was interrupted or has tested nothing, so that it says nothing about the system under test.
 ///
 /// Steps can fail with the same reasons, for example because another client deleted an object. Their failures have a class.
 pub fn is_interruption(failure: &Failure) -> bool {
-    failure.class.is_none() && INTERRUPTED.contains(&failure.reason.as_str())
+    failure.class.is_none() && INTERRUPTED.contains(&failure.reason)
 }
 
 /// Fields of the variable `failure`. The rules determine its class.
@@ -119,14 +119,14 @@ impl FailureRules {
 }
 
 fn default_class(failure: &Failure) -> FailureClass {
-    let reason = failure.reason.as_str();
-    if INFRASTRUCTURE.contains(&reason) {
+    let reason = &failure.reason;
+    if INFRASTRUCTURE.contains(reason) {
         FailureClass::Infrastructure
     } else if failure.transient {
         FailureClass::Transient
-    } else if NOT_STARTED.contains(&reason) {
+    } else if NOT_STARTED.contains(reason) {
         FailureClass::Infrastructure
-    } else if [reason::TIMEOUT, reason::DEADLINE_EXCEEDED].contains(&reason) {
+    } else if [Reason::Timeout, Reason::DeadlineExceeded].contains(reason) {
         FailureClass::Timeout
     } else {
         FailureClass::Assertion

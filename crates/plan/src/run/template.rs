@@ -8,9 +8,9 @@ use serde_json::{Map, Value, json};
 use super::{check_template, resolve_parameters};
 use crate::PlanError;
 use soak_api::{
-    ConditionStatus, Duration, SoakRunSpec, SoakTemplate,
+    ConditionStatus, Duration, Reason, SoakRunSpec, SoakTemplate,
     limits::enforced,
-    names::{condition_type, reason},
+    names::condition_type,
     spec::{
         fields::{ConstantType, check_run, replace_run_constants},
         soakrun::Parameter,
@@ -142,8 +142,8 @@ pub fn status(template: &SoakTemplate, now: DateTime<Utc>) -> SoakTemplateStatus
     let mut status = template.status.clone().unwrap_or_default();
     status.observed_generation = generation;
     let (holds, reason, message) = match run_blocking(|| validate(&template.spec)) {
-        Ok(()) => (ConditionStatus::True, reason::VALID, "runs can use the template".to_owned()),
-        Err(error) => (ConditionStatus::False, reason::INVALID_SPEC, error.to_string()),
+        Ok(()) => (ConditionStatus::True, Reason::Valid, "runs can use the template".to_owned()),
+        Err(error) => (ConditionStatus::False, Reason::InvalidSpec, error.to_string()),
     };
     let ready = soak_api::Condition {
         type_: condition_type::READY.into(),

@@ -128,7 +128,6 @@ mod tests {
     use tower::BoxError;
 
     use super::*;
-    use soak_api::names::reason;
     use soak_net::{cluster::WakeupKind, request::Networks};
 
     /// Returns a client whose server never responds.
@@ -148,11 +147,7 @@ mod tests {
         let run = RunRef { kind: WakeupKind::Run, namespace: "n".into(), name: "r".into(), uid: "u".into() };
         let at = KubeconfigRef { secret: "hub".into(), key: "kubeconfig".into() };
         let lease = clusters.lease(&account, &at, &run, false);
-        assert_eq!(
-            lease.health().reason,
-            reason::CONNECTING,
-            "the status keeps its last result until the first response"
-        );
+        assert_eq!(lease.health().reason, "Connecting", "the status keeps its last result until the first response");
 
         let connections = Connections::default();
         connections.0.lock().leases.insert("hub".into(), lease);

@@ -7,9 +7,9 @@ use crate::controller::run::{
     results::records,
 };
 use soak_api::{
-    SoakRun,
+    Reason, SoakRun,
     checkpoint::BaselineData,
-    names::{label, reason},
+    names::label,
     records::{Environment, RunRef},
     spec::criteria::Baseline,
 };
@@ -47,7 +47,7 @@ impl From<StoreError> for Problem {
 
 /// Loads the baseline before the run starts, so that a wrong name doesn't waste hours.
 pub async fn load(task_ctx: &TaskContext, spec: &Baseline) -> Validation {
-    let reason = reason::BASELINE_UNUSABLE.to_owned();
+    let reason = Reason::BaselineUnusable;
     let describe = |problem: String| format!("spec.criteria.baseline: {problem}");
     match try_load(task_ctx, spec).await {
         Ok(data) => Validation::AcceptedWithBaseline(Box::new(data)),

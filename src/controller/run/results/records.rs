@@ -19,8 +19,9 @@ use crate::controller::run::{
 use soak_actions::steps;
 use soak_analysis::{Sketch, load::Histogram};
 use soak_api::{
+    Reason,
     checkpoint::{self, Failure, PendingRecord, RunState},
-    names::{event, reason},
+    names::event,
     records::{
         CycleRecord, Environment, LoadRecord, MetricSummary, RunRef, SectionSummary, SnapshotTrigger, SuccessRate,
         SummaryRecord, Verdict,
@@ -53,7 +54,7 @@ pub async fn validate(task_ctx: &TaskContext) -> Validation {
     match provenance::store_start(task_ctx).await {
         Ok(()) => result,
         Err(error) => Validation::NotYet {
-            reason: reason::INFRASTRUCTURE_ERROR.into(),
+            reason: Reason::InfrastructureError,
             message: format!("failed to store the provenance of the run: {error}"),
         },
     }
@@ -81,7 +82,7 @@ async fn validate_spec(task_ctx: &TaskContext) -> Validation {
         && let Err(error) = check_object_store(task_ctx, &status).await
     {
         ctx.stores.invalidate(run);
-        return Validation::NotYet { reason: reason::STORE_UNAVAILABLE.into(), message: error.to_string() };
+        return Validation::NotYet { reason: Reason::StoreUnavailable, message: error.to_string() };
     }
     if result == Validation::Accepted
         && let Err(failure) = notifications::check(ctx, run).await
@@ -391,7 +392,7 @@ fn setup_summary(status: &RunState) -> Option<SectionSummary> {
     if status.setup_completed {
         return Some(SectionSummary { outcome: checkpoint::Outcome::Succeeded, failure: None });
     }
-    let termination = status.termination.as_ref().filter(|termination| termination.reason == reason::SETUP_FAILED)?;
+    let termination = status.termination.as_ref().filter(|termination| termination.reason == Reason::SetupFailed)?;
     let failure =
         Failure { reason: termination.reason.clone(), message: termination.message.clone(), ..Failure::default() };
     Some(SectionSummary { outcome: checkpoint::Outcome::Failed, failure: Some(failure) })

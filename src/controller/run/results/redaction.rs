@@ -21,7 +21,7 @@ use tracing::warn;
 
 use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::steps::RunIdentity;
-use soak_api::{SoakRun, SoakRunSpec, checkpoint::OutputValue, limits, names::reason, records::digest, text};
+use soak_api::{Reason, SoakRun, SoakRunSpec, checkpoint::OutputValue, limits, records::digest, text};
 use soak_limits::{LIMITS, memory::CacheMemory};
 use soak_net::cluster::object::is_path_segment;
 use soak_plan::{StepObservation, StepResult, protocol::observations::MAX_OBSERVED_MESSAGE};
@@ -244,7 +244,7 @@ impl Redactor {
             let problem = format!(
                 "the name `{name}` contains the value of a Secret that the spec names, so forEach can't use it; change the name or the value"
             );
-            return StepObservation::Finished(StepResult::failed(reason::INVALID, problem));
+            return StepObservation::Finished(StepResult::failed(Reason::Invalid, problem));
         }
         observation
     }
@@ -272,7 +272,6 @@ impl Redactor {
             }
             StepObservation::Finished(mut end) => {
                 if let Some(failure) = &mut end.failure {
-                    failure.reason = text::cut(&failure.reason, text::REASON);
                     failure.message = clean(std::mem::take(&mut failure.message));
                 }
                 if let Some(pods) = &mut end.failed_pods {
@@ -519,7 +518,7 @@ mod tests {
     #[test]
     fn long_messages_of_observations_are_shortened() {
         let long = "a".repeat(1 << 20);
-        let failed = StepObservation::Finished(soak_plan::StepResult::failed(&long, &long));
+        let failed = StepObservation::Finished(soak_plan::StepResult::failed(long.as_str(), &long));
         for observation in [failed, StepObservation::Running { since: None, message: long }] {
             assert!(
                 format!("{:?}", Redactor::default().redact_observation(observation)).len() < 2 * MAX_OBSERVED_MESSAGE

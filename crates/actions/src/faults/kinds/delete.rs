@@ -9,7 +9,7 @@ use crate::faults::{
     object_client, object_ref, read_failure, require_permissions, revert::restore::MAX_OWNERS,
 };
 use soak_api::{
-    names::reason,
+    Reason,
     spec::fault::DeleteFault,
     status::injection::{JournalEntry, ObjectRef, RevertAction},
 };
@@ -47,7 +47,7 @@ pub(crate) async fn entries(
                 "{} belongs to the fault of another injection, so it must not be restored",
                 target.display_name()
             );
-            return Err(InjectionError::permanent(reason::CONFLICT, message));
+            return Err(InjectionError::permanent(Reason::Conflict, message));
         }
         let verbs: &[&str] = if restore { &["delete", "create"] } else { &["delete"] };
         let mut permissions: Vec<Permission> = verbs.iter().map(|verb| permission(&target, verb)).collect();

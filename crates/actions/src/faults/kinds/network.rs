@@ -14,7 +14,7 @@ use crate::faults::{
     revert::{helper, network_policy},
 };
 use soak_api::{
-    names::reason,
+    Reason,
     spec::fault::{NetworkFault, PartitionMode},
     status::injection::JournalEntry,
 };
@@ -27,8 +27,7 @@ const MAX_PEERS: usize = 1_000;
 /// Checks addresses and CIDR ranges, and returns them as ranges.
 pub(crate) fn parse_ranges(field: &str, ranges: &[String]) -> Result<Vec<String>, InjectionError> {
     let parsed: Result<Vec<Prefix>, String> = ranges.iter().map(|text| text.parse()).collect();
-    let parsed =
-        parsed.map_err(|error| InjectionError::permanent(reason::INVALID_SPEC, format!("{field}: {error}")))?;
+    let parsed = parsed.map_err(|error| InjectionError::permanent(Reason::InvalidSpec, format!("{field}: {error}")))?;
     Ok(parsed.iter().map(ToString::to_string).collect())
 }
 
@@ -78,7 +77,7 @@ pub(crate) async fn select_peers(
     }
     if pods.is_empty() {
         return Err(InjectionError::Temporary {
-            reason: reason::NO_MATCHING_TARGET.into(),
+            reason: Reason::NoMatchingTarget,
             message: format!("no running pod in namespace {} matches the peer selector `{selector}`", target.namespace),
         });
     }

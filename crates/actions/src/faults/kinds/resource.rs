@@ -11,7 +11,8 @@ use crate::{
     },
 };
 use soak_api::{
-    names::{GROUP, VERSION, label, reason},
+    Reason,
+    names::{GROUP, VERSION, label},
     spec::fault::ResourceFault,
     status::injection::{FaultObject, JournalEntry, ObjectRef, RevertAction},
 };
@@ -86,7 +87,7 @@ pub(crate) async fn entry_with_preview(
         Ok(preview) => preview,
         Err(failure) if failure.class == Class::AlreadyExists => {
             return Err(InjectionError::permanent(
-                reason::ALREADY_EXISTS,
+                Reason::AlreadyExists,
                 format!("{} already exists", target.display_name()),
             ));
         }
@@ -130,7 +131,7 @@ pub(crate) async fn inject(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
         Ok(Some(object)) if is_fault_object(ctx, fault_object, &object) => object,
         Ok(Some(_)) => {
             let message = format!("{} already exists and was not created by this injection", target.display_name());
-            return EntryObservation::NotInjected { reason: reason::ALREADY_EXISTS.into(), message };
+            return EntryObservation::NotInjected { reason: Reason::AlreadyExists, message };
         }
         Ok(None) if ctx.is_stale() => {
             return EntryObservation::Retrying { message: TOO_SLOW.into() };
@@ -183,13 +184,13 @@ fn check_failure_condition(
 ) -> Option<EntryObservation> {
     let condition = condition?;
     let (reason, message) = match evaluate(condition, object) {
-        Ok(true) => (reason::CONDITION_FAILED, format!("`{}` is true for {title}", condition.source())),
+        Ok(true) => (Reason::ConditionFailed, format!("`{}` is true for {title}", condition.source())),
         Err(error) if is_active && !error.is_missing() => {
-            (reason::INVALID_EXPRESSION, format!("failureCondition: {error}"))
+            (Reason::InvalidExpression, format!("failureCondition: {error}"))
         }
         Ok(false) | Err(_) => return None,
     };
-    Some(EntryObservation::Failed { reason: reason.into(), message })
+    Some(EntryObservation::Failed { reason, message })
 }
 
 /// Returns the phase of a pod, or an equivalent value for a workload, such as `Running` if it has a ready pod. Returns `None` for other
@@ -239,7 +240,7 @@ fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
             let cause = sources.find_map(|it| it["reason"].as_str()).map_or_else(String::new, |it| format!(": {it}"));
             let code = find_failed_container(object).map(|it| format!(" with exit code {}", it["exitCode"]));
             EntryObservation::Failed {
-                reason: reason::INFRASTRUCTURE_ERROR.into(),
+                reason: Reason::InfrastructureError,
                 message: format!("{title} has failed{}{cause}", code.unwrap_or_default()),
             }
         }
@@ -325,7 +326,7 @@ impl FaultKind for ResourceFault {
         _targets: &[DynamicObject],
     ) -> Result<Vec<JournalEntry>, InjectionError> {
         if !self.manifest.is_object() {
-            return Err(InjectionError::permanent(reason::INVALID_SPEC, "spec.resource.manifest: must be an object"));
+            return Err(InjectionError::permanent(Reason::InvalidSpec, "spec.resource.manifest: must be an object"));
         }
         Ok(vec![entry(ctx, self.manifest.clone(), 0, None).await?])
     }
@@ -344,7 +345,7 @@ mod tests {
         let object = serde_json::from_value(object).unwrap();
         match evaluate_start(success.map(parse).as_ref(), failure.map(parse).as_ref(), "a", &object) {
             EntryObservation::Injected { .. } => "Injected".into(),
-            EntryObservation::Failed { reason, .. } => reason,
+            EntryObservation::Failed { reason, .. } => reason.into(),
             EntryObservation::Retrying { message } => message,
             other => panic!("{other:?}"),
         }
@@ -356,7 +357,7 @@ mod tests {
             let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": data});
             start(Some("object.data.active == 'yes'"), Some("object.data.errors > 0"), object)
         };
-        assert_eq!(with(json!({"active": "yes", "errors": "7"})), reason::INVALID_EXPRESSION);
+        assert_eq!(with(json!({"active": "yes", "errors": "7"})), "InvalidExpression");
         assert_eq!(with(json!({"active": "yes"})), "Injected", "a missing field is not an error");
         assert!(with(json!({"active": "no", "errors": "7"})).contains("is not true yet"));
         assert!(with(json!({})).starts_with("successCondition: "));

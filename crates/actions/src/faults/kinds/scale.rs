@@ -4,7 +4,7 @@ use kube::api::DynamicObject;
 use serde_json::json;
 
 use crate::faults::{FaultContext, FaultKind, InjectionError, object_client, revert::fields};
-use soak_api::{names::reason, spec::fault::ScaleFault, status::injection::JournalEntry};
+use soak_api::{Reason, spec::fault::ScaleFault, status::injection::JournalEntry};
 use soak_net::cluster::object::PatchKind;
 
 impl FaultKind for ScaleFault {
@@ -17,7 +17,7 @@ impl FaultKind for ScaleFault {
         if let Some(object) = targets.iter().find(|object| object.data["spec"]["replicas"].is_null()) {
             let title = object_client(ctx, object).await?.display_name();
             let message = format!("{title} has no field spec.replicas; to change another field, use the fault `patch`");
-            return Err(InjectionError::permanent(reason::INVALID_SPEC, message));
+            return Err(InjectionError::permanent(Reason::InvalidSpec, message));
         }
         fields::entries(ctx, targets, PatchKind::Merge, &json!({"spec": {"replicas": self.replicas}})).await
     }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::resource;
 use crate::faults::{FaultContext, FaultKind, InjectionError, object_client, object_ref};
 use soak_api::{
-    names::reason,
+    Reason,
     spec::fault::{StressFault, bytes},
     status::injection::JournalEntry,
 };
@@ -32,7 +32,7 @@ impl FaultKind for StressFault {
     ) -> Result<Vec<JournalEntry>, InjectionError> {
         let image = ctx.settings.helper_image.as_deref().ok_or_else(|| {
             let message = "this fault needs the operator's image; the administrator can set it with --helper-image";
-            InjectionError::permanent(reason::DENIED_BY_POLICY, message)
+            InjectionError::permanent(Reason::DeniedByPolicy, message)
         })?;
         let until = clock::now() + START_TIMEOUT + ctx.plan.map(|plan| plan.duration.as_chrono()).unwrap_or_default();
         let mut entries = Vec::new();
@@ -40,7 +40,7 @@ impl FaultKind for StressFault {
             let target = object_client(ctx, pod).await?;
             let Some(node) = pod.data["spec"]["nodeName"].as_str().filter(|node| !node.is_empty()) else {
                 let message = format!("{} is not scheduled yet", target.display_name());
-                return Err(InjectionError::Temporary { reason: reason::NO_MATCHING_TARGET.into(), message });
+                return Err(InjectionError::Temporary { reason: Reason::NoMatchingTarget, message });
             };
             let mut manifest = pod_manifest(self, image, node, &until.to_rfc3339_opts(SecondsFormat::Millis, true));
             manifest["metadata"] = json!({"namespace": target.namespace});

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use super::resource;
 use crate::faults::{FaultContext, FaultKind, InjectionError, revert::toxic};
 use soak_api::{
-    names::reason,
+    Reason,
     spec::fault::{ToxicStream, ToxiproxyFault},
     status::injection::{JournalEntry, ObjectRef, RevertAction, ToxicRef},
 };
@@ -63,7 +63,7 @@ impl FaultKind for ToxiproxyFault {
         for (name, proxy) in selected {
             if !is_path_segment(name) {
                 let message = format!("the name of proxy `{name}` is not valid in a URL");
-                return Err(InjectionError::permanent(reason::INVALID_SPEC, message));
+                return Err(InjectionError::permanent(Reason::InvalidSpec, message));
             }
             // A toxic has no effect on a disabled proxy, and the revert of `disabled` would enable it.
             if proxy["enabled"] == json!(false) {
@@ -79,7 +79,7 @@ impl FaultKind for ToxiproxyFault {
         }
         if entries.is_empty() {
             return Err(InjectionError::Temporary {
-                reason: reason::NO_MATCHING_TARGET.into(),
+                reason: Reason::NoMatchingTarget,
                 message: "all matching proxies are disabled".into(),
             });
         }

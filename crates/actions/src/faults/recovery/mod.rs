@@ -14,7 +14,7 @@ use crate::monitors::empty_response;
 use probe::Absence;
 use shutdown::check_shutdowns;
 use soak_api::{
-    names::reason,
+    Reason,
     spec::step::ResourceRef,
     status::injection::{JournalEntry, ObjectRef},
 };
@@ -95,7 +95,7 @@ async fn check_effect_probe(ctx: &FaultContext<'_>, effect: Option<&SystemState>
     }
     probe::send_probe(&ctx.settings.networks, plan, scope, Absence::Fails).await.map(drop).map_err(|error| {
         let message = format!("spec.effect.probe gets no response even without the fault: {error}");
-        InjectionError::Temporary { reason: reason::CONNECTION_FAILED.into(), message }
+        InjectionError::Temporary { reason: Reason::ConnectionFailed, message }
     })
 }
 
@@ -113,7 +113,7 @@ async fn check_effect_object(ctx: &FaultContext<'_>, effect: Option<&SystemState
     }
     let name = target.display_name();
     let message = format!("spec.effect.objectRef: {name} does not exist, so the condition is true without the fault");
-    Err(InjectionError::permanent(reason::NOT_FOUND, message))
+    Err(InjectionError::permanent(Reason::NotFound, message))
 }
 
 async fn check_access(ctx: &FaultContext<'_>, state: Option<&SystemState>, field: &str) -> Result<(), InjectionError> {
@@ -157,7 +157,7 @@ pub async fn check_recovery(
         watch.healthy_since = None;
         match watch.lease.as_ref().map(Lease::lookup) {
             // The direct read has succeeded, so a transient failure affects only the watch.
-            Some(Lookup::Failed { reason, transient, .. }) if transient || reason == reason::PERMISSION_DENIED => {
+            Some(Lookup::Failed { reason, transient, .. }) if transient || reason == Reason::PermissionDenied => {
                 return RecoveryState::Unreadable { message };
             }
             Some(Lookup::Failed { .. }) => {}

@@ -14,7 +14,7 @@ use crate::faults::{
     object_client, object_ref, read_failure, revert_failure,
 };
 use soak_api::{
-    names::reason,
+    Reason,
     status::injection::{EntryState, FieldChange, JournalEntry, RevertAction},
 };
 use soak_expr::blocking::run_blocking;
@@ -59,14 +59,14 @@ pub(crate) async fn entries(
         let after = after.map_err(|failure| ApiFailure { message: name_target(&failure.message), ..failure })?;
         if uid(&after) != uid(object) {
             return Err(InjectionError::Temporary {
-                reason: reason::TARGET_MODIFIED.into(),
+                reason: Reason::TargetModified,
                 message: format!("{} was replaced by another object", target.display_name()),
             });
         }
         let is_json_patch = kind == PatchKind::Json;
         let (before, after) = (to_json(object), to_json(&after));
         let fields = run_blocking(|| patched_fields(patch, is_json_patch, &before, &after))
-            .map_err(|problem| InjectionError::permanent(reason::INVALID_SPEC, name_target(&problem)))?;
+            .map_err(|problem| InjectionError::permanent(Reason::InvalidSpec, name_target(&problem)))?;
         if grants_permissions(&target) {
             // The revert needs permission to write the current content. A request that changes nothing would skip this check.
             let patch = json!({"metadata": {"annotations": {"soak.dev/dry-run": "true"}}});
@@ -154,12 +154,12 @@ pub(crate) async fn inject(
     subresource: &str,
     fields: &[FieldChange],
 ) -> EntryObservation {
-    let not_injected = |reason: &str, message: String| EntryObservation::NotInjected { reason: reason.into(), message };
+    let not_injected = |reason: Reason, message: String| EntryObservation::NotInjected { reason, message };
     let mut rejected = None;
     for _ in 0..MAX_ATTEMPTS {
         let (target, object) = match look_up_target(ctx, entry).await {
             Ok(TargetLookup::Object(target, object)) => (target, object),
-            Ok(TargetLookup::Missing(message)) => return not_injected(reason::TARGET_MODIFIED, message),
+            Ok(TargetLookup::Missing(message)) => return not_injected(Reason::TargetModified, message),
             Err(failure) => return read_failure(failure),
         };
         if !run_merge(fields, || revert_operations(fields, &object)).is_empty() {
@@ -167,10 +167,10 @@ pub(crate) async fn inject(
         }
         if let Some(field) = fields.iter().find(|field| field_state(field, &object) == FieldState::Other) {
             let message = format!("{} of {} was changed by another client", field.path, entry.target.title());
-            return not_injected(reason::TARGET_MODIFIED, message);
+            return not_injected(Reason::TargetModified, message);
         }
         if !object["metadata"]["deletionTimestamp"].is_null() {
-            return not_injected(reason::TARGET_MODIFIED, format!("{} is being deleted", entry.target.title()));
+            return not_injected(Reason::TargetModified, format!("{} is being deleted", entry.target.title()));
         }
         // The object has not changed, so the API server rejected the patch itself.
         if let Some((version, failure)) = &rejected
@@ -282,7 +282,7 @@ fn classify_revert(
             message: format!("{} was changed by another client and keeps its value", field.path),
         },
         None if !has_patched && entry.state == EntryState::Planned => EntryObservation::NotInjected {
-            reason: reason::NOT_INJECTED.into(),
+            reason: Reason::NotInjected,
             message: "the fault was never injected".into(),
         },
         None if was_injected && !has_patched => {
@@ -539,7 +539,7 @@ mod tests {
             message: "/data/mode of ConfigMap n/x was already removed".into(),
         };
         let never = EntryObservation::NotInjected {
-            reason: reason::NOT_INJECTED.into(),
+            reason: "NotInjected".into(),
             message: "the fault was never injected".into(),
         };
         for (state, data, expected) in [

@@ -15,7 +15,7 @@ use crate::faults::{
     object_ref, require_permissions, reverted_if_injected,
 };
 use soak_api::{
-    names::reason,
+    Reason,
     status::injection::{EntryState, HelperTask, JournalEntry, ObjectRef, RevertAction},
 };
 use soak_limits::clock;
@@ -68,24 +68,23 @@ pub(crate) async fn entry(
         .settings
         .node_helper
         .as_ref()
-        .ok_or_else(|| InjectionError::permanent(reason::DENIED_BY_POLICY, HELPERS_DISABLED))?;
+        .ok_or_else(|| InjectionError::permanent(Reason::DeniedByPolicy, HELPERS_DISABLED))?;
     if ctx.cluster.is_remote {
         let message = "this fault needs a node helper, which is available only in the operator's cluster";
-        return Err(InjectionError::permanent(reason::DENIED_BY_POLICY, message));
+        return Err(InjectionError::permanent(Reason::DeniedByPolicy, message));
     }
     let target = object_client(ctx, pod).await?;
     if target.kind.resource.kind != "Pod" || !target.kind.resource.group.is_empty() {
-        return Err(InjectionError::permanent(reason::INVALID_SPEC, "spec.target.kind: must be Pod"));
+        return Err(InjectionError::permanent(Reason::InvalidSpec, "spec.target.kind: must be Pod"));
     }
     check_exec_permission(ctx, &target).await?;
-    let parsed_pod: Pod =
-        to_pod(pod).map_err(|error| InjectionError::permanent(reason::INFRASTRUCTURE_ERROR, error))?;
+    let parsed_pod: Pod = to_pod(pod).map_err(|error| InjectionError::permanent(Reason::InfrastructureError, error))?;
     let title = target.display_name();
     if request.changes_network && parsed_pod.spec.as_ref().and_then(|spec| spec.host_network) == Some(true) {
         let message = format!("{title} uses the network of its node, so the fault would disconnect the node");
-        return Err(InjectionError::permanent(reason::DENIED_BY_POLICY, message));
+        return Err(InjectionError::permanent(Reason::DeniedByPolicy, message));
     }
-    let temporary = |message: String| InjectionError::Temporary { reason: reason::NO_MATCHING_TARGET.into(), message };
+    let temporary = |message: String| InjectionError::Temporary { reason: Reason::NoMatchingTarget, message };
     let node = parsed_pod.spec.as_ref().and_then(|spec| spec.node_name.clone());
     let node = node.ok_or_else(|| temporary(format!("{title} is not scheduled yet")))?;
     let container = match request.container {
@@ -104,7 +103,7 @@ pub(crate) async fn entry(
         .flat_map(|spec| spec.containers.iter().chain(spec.init_containers.iter().flatten()))
         .any(|it| it.name == container);
     if !exists {
-        return Err(InjectionError::permanent(reason::INVALID_SPEC, format!("{title} has no container {container}")));
+        return Err(InjectionError::permanent(Reason::InvalidSpec, format!("{title} has no container {container}")));
     }
     let container_id = running_container_id(&parsed_pod, |name, _| name == container)
         .ok_or_else(|| temporary(format!("container {container} of {title} is not running")))?;
@@ -127,7 +126,7 @@ pub(crate) async fn entry(
     match helper_client(ctx, settings, &task.pod.name).await?.create(&manifest, WriteMode::DryRun).await {
         Ok(_) => Ok(entry),
         Err(failure) => Err(InjectionError::Temporary {
-            reason: failure.class.reason().into(),
+            reason: failure.class.reason(),
             message: format!("failed to create a helper pod in namespace {}: {}", settings.namespace, failure.message),
         }),
     }
@@ -211,7 +210,7 @@ async fn find_helper_pod(ctx: &FaultContext<'_>, target: &ObjectClient) -> Resul
     match target.get().await {
         Ok(Some(object)) if resource::is_owned(ctx, &object) => to_pod(&object).map(Some).map_err(retry),
         Ok(Some(_)) => Err(EntryObservation::NotInjected {
-            reason: reason::ALREADY_EXISTS.into(),
+            reason: Reason::AlreadyExists,
             message: format!("{} already exists and was not created by this injection", target.display_name()),
         }),
         Ok(None) => Ok(None),
@@ -221,9 +220,9 @@ async fn find_helper_pod(ctx: &FaultContext<'_>, target: &ObjectClient) -> Resul
 
 /// Creates the helper pod and returns its state.
 pub(crate) async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry, task: &HelperTask) -> EntryObservation {
-    let not_injected = |reason: &str, message: String| EntryObservation::NotInjected { reason: reason.into(), message };
+    let not_injected = |reason: Reason, message: String| EntryObservation::NotInjected { reason, message };
     let Some(settings) = ctx.settings.node_helper.as_ref().filter(|it| it.namespace == task.pod.namespace) else {
-        return not_injected(reason::DENIED_BY_POLICY, HELPERS_DISABLED.into());
+        return not_injected(Reason::DeniedByPolicy, HELPERS_DISABLED.into());
     };
     let target = match helper_client(ctx, settings, &task.pod.name).await {
         Ok(target) => target,
@@ -264,7 +263,7 @@ async fn check_container(
             return Err(EntryObservation::NotInjected { reason, message });
         }
         Err(InjectionError::NoMatch { message }) => {
-            return Err(EntryObservation::NotInjected { reason: reason::NO_MATCHING_TARGET.into(), message });
+            return Err(EntryObservation::NotInjected { reason: Reason::NoMatchingTarget, message });
         }
     }
     let object = target.get().await.map_err(|failure| injection_failure(&failure))?;
@@ -277,13 +276,13 @@ async fn check_container(
         return Ok(());
     }
     let message = format!("the selected container of {} is no longer running", target.display_name());
-    Err(EntryObservation::NotInjected { reason: reason::NO_MATCHING_TARGET.into(), message })
+    Err(EntryObservation::NotInjected { reason: Reason::NoMatchingTarget, message })
 }
 
 /// Returns what the state of a helper pod means for the injection.
 fn injection_state(pod: &Pod, now: DateTime<Utc>) -> EntryObservation {
     // Unlike `NotInjected`, a failure leads to a revert, which deletes the helper pod.
-    let failed = |reason: &str, message: String| EntryObservation::Failed { reason: reason.into(), message };
+    let failed = |reason: Reason, message: String| EntryObservation::Failed { reason, message };
     match evaluate_pod(pod) {
         // The fault can end before the first probe.
         HelperPodState::Active
@@ -292,10 +291,10 @@ fn injection_state(pod: &Pod, now: DateTime<Utc>) -> EntryObservation {
         }
         HelperPodState::Pending { message } => EntryObservation::Retrying { message },
         HelperPodState::Exited(HelperExit::TargetMissing) => {
-            failed(reason::NO_MATCHING_TARGET, "the container no longer has processes".into())
+            failed(Reason::NoMatchingTarget, "the container no longer has processes".into())
         }
         HelperPodState::Exited(HelperExit::NotStarted(message) | HelperExit::Unknown(message)) => {
-            failed(reason::INFRASTRUCTURE_ERROR, message)
+            failed(Reason::InfrastructureError, message)
         }
     }
 }
@@ -318,7 +317,7 @@ fn find_early_end(pod: Option<&Pod>, helper: &str, target: &str) -> Option<Entry
         HelperExit::Unknown(_) => ended(true, format!("{helper} has terminated")),
         // The readiness probe succeeded while the fault was partly injected, and the helper then failed.
         HelperExit::NotStarted(message) => {
-            Some(EntryObservation::Failed { reason: reason::INFRASTRUCTURE_ERROR.into(), message })
+            Some(EntryObservation::Failed { reason: Reason::InfrastructureError, message })
         }
     }
 }
@@ -401,7 +400,7 @@ async fn try_revert(
             EntryObservation::TargetDeleted { message: "the processes no longer exist".into() }
         }
         Some((_, HelperPodState::Exited(HelperExit::NotStarted(message)))) => {
-            EntryObservation::NotInjected { reason: reason::INFRASTRUCTURE_ERROR.into(), message }
+            EntryObservation::NotInjected { reason: Reason::InfrastructureError, message }
         }
         Some((pod, HelperPodState::Active | HelperPodState::Pending { .. })) => {
             stop_helper(ctx, entry, &first, pod).await?

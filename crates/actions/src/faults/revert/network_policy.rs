@@ -24,11 +24,7 @@ use crate::faults::{
     },
     object_client, object_ref, parse_selector,
 };
-use soak_api::{
-    names::{label, reason},
-    spec::fault::NetworkFault,
-    status::injection::JournalEntry,
-};
+use soak_api::{Reason, names::label, spec::fault::NetworkFault, status::injection::JournalEntry};
 use soak_net::cluster::{error::ApiFailure, kinds::uid, object::ObjectClient, pages::Pages};
 use soak_plan::injection::ActiveInjection;
 
@@ -59,7 +55,7 @@ pub(crate) async fn entries(
         if pod.data["spec"]["hostNetwork"] == true {
             let message =
                 format!("{} uses the network of its node, to which policies don't apply", target.display_name());
-            return Err(InjectionError::permanent(reason::INVALID_SPEC, message));
+            return Err(InjectionError::permanent(Reason::InvalidSpec, message));
         }
         let labels = labels(pod);
         let selector = labels
@@ -84,7 +80,7 @@ pub(crate) async fn entries(
                 "the labels of {} also match {other}, so a NetworkPolicy would affect both; add a unique label, or use mode: Node",
                 target.display_name()
             );
-            return Err(InjectionError::permanent(reason::INVALID_SPEC, message));
+            return Err(InjectionError::permanent(Reason::InvalidSpec, message));
         }
         check_other_policies(ctx, &target, pod).await?;
         let peer_rules = allowed_peers(&target.namespace, fault, peers)?;
@@ -121,14 +117,14 @@ async fn check_other_policies(
     if other.labels().contains_key(label::INJECTION_UID) {
         let creator = describe_creator(&other, &ctx.injection.namespace);
         let message = format!("{creator} has a NetworkPolicy for {}", target.display_name());
-        return Err(InjectionError::Temporary { reason: reason::CONFLICT.into(), message });
+        return Err(InjectionError::Temporary { reason: Reason::Conflict, message });
     }
     let message = format!(
         "NetworkPolicy {} selects {} as well; a second policy can only allow more traffic, so use mode: Node",
         other.name_any(),
         target.display_name()
     );
-    Err(InjectionError::permanent(reason::INVALID_SPEC, message))
+    Err(InjectionError::permanent(Reason::InvalidSpec, message))
 }
 
 /// Returns the first matching policy in the namespace of an object.
@@ -254,7 +250,7 @@ async fn unverified_reason(ctx: &FaultContext<'_>) -> Result<String, InjectionEr
         Some(true) => return Ok(String::new()),
         Some(false) => {
             let message = "this cluster does not enforce NetworkPolicies; use mode: Node";
-            return Err(InjectionError::permanent(reason::INVALID_SPEC, message));
+            return Err(InjectionError::permanent(Reason::InvalidSpec, message));
         }
         None => {}
     }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::faults::{FaultContext, InjectionError, TOO_SLOW, injected, reverted_if_injected};
 use soak_api::{
-    names::reason,
+    Reason,
     status::injection::{JournalEntry, ToxicRef},
 };
 use soak_net::request::{self, Request};
@@ -60,11 +60,11 @@ pub(crate) async fn list_proxies(ctx: &FaultContext<'_>, url: &str) -> Result<Va
     match send(ctx, url, "GET", "/proxies", None).await {
         Ok(response) if response.is_success() && response.json.is_object() => Ok(response.json),
         Ok(response) => Err(InjectionError::Temporary {
-            reason: reason::INFRASTRUCTURE_ERROR.into(),
+            reason: Reason::InfrastructureError,
             message: format!("the response of {url} is not from Toxiproxy: status {}", response.status),
         }),
-        Err((true, message)) => Err(InjectionError::Temporary { reason: reason::INFRASTRUCTURE_ERROR.into(), message }),
-        Err((false, message)) => Err(InjectionError::permanent(reason::DENIED_BY_POLICY, message)),
+        Err((true, message)) => Err(InjectionError::Temporary { reason: Reason::InfrastructureError, message }),
+        Err((false, message)) => Err(InjectionError::permanent(Reason::DeniedByPolicy, message)),
     }
 }
 
@@ -120,7 +120,7 @@ pub(crate) async fn inject(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
         Ok(ToxicState::Active { .. }) => return injected(String::new()),
         Ok(ToxicState::ProxyMissing) => {
             let message = format!("proxy {} no longer exists", toxic_ref.proxy);
-            return EntryObservation::NotInjected { reason: reason::NO_MATCHING_TARGET.into(), message };
+            return EntryObservation::NotInjected { reason: Reason::NoMatchingTarget, message };
         }
         Ok(ToxicState::Inactive) if ctx.is_stale() => return retry(TOO_SLOW.into()),
         Ok(ToxicState::Inactive) => {}
@@ -133,7 +133,7 @@ pub(crate) async fn inject(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
     };
     match response {
         Ok(response) if response.status == 400 => {
-            EntryObservation::NotInjected { reason: reason::INVALID_SPEC.into(), message: response.error_message() }
+            EntryObservation::NotInjected { reason: Reason::InvalidSpec, message: response.error_message() }
         }
         Ok(response) if !response.is_success() => retry(response.error_message()),
         Err((_, message)) => retry(message),

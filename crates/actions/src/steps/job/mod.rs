@@ -28,7 +28,8 @@ use super::{
 };
 use crate::declared_containers;
 use soak_api::{
-    names::{label, reason},
+    Reason,
+    names::label,
     spec::step::{JobStep, ResourceRef},
 };
 use soak_net::cluster::{
@@ -42,7 +43,7 @@ pub(super) fn manifest(ctx: &StepContext<'_>, step: &JobStep) -> Result<Value, S
     let JobStep { cluster: _, metadata, spec } = step;
     let rendered = ctx.render(&json!({"metadata": metadata, "spec": spec}))?;
     check_containers(&rendered["spec"]["template"])
-        .map_err(|problem| StepResult::failed(reason::INVALID, format!("{}.job.spec.{problem}", ctx.step.field)))?;
+        .map_err(|problem| StepResult::failed(Reason::Invalid, format!("{}.job.spec.{problem}", ctx.step.field)))?;
     ctx.reserve_memory(build(rendered, ctx))
 }
 
@@ -243,7 +244,7 @@ fn unless_suspended(ctx: &StepContext<'_>, job: &Value, observation: StepObserva
             if must_run && (job["spec"]["suspend"] == true || job["spec"]["parallelism"] == 0) =>
         {
             StepObservation::Finished(StepResult::transient(
-                reason::JOB_FAILED,
+                Reason::JobFailed,
                 "another client has suspended the Job or set its parallelism to 0",
             ))
         }
@@ -274,12 +275,11 @@ fn evaluate_job(job: &Value, stopping: bool) -> StepObservation {
         return StepObservation::Finished(StepResult { running_at, finished_at, ..StepResult::succeeded() });
     }
     if let Some(failed) = holds("Failed") {
-        let reason = failed["reason"].as_str().unwrap_or(reason::JOB_FAILED);
+        let reason = failed["reason"].as_str().map_or(Reason::JobFailed, Reason::from);
         let message = failed["message"].as_str().unwrap_or_default();
         // The engine ignores the timeout of a stopped step, so the original deadline needs another reason.
-        let is_timeout =
-            reason == reason::DEADLINE_EXCEEDED && (!stopping || job["spec"]["activeDeadlineSeconds"] == 1);
-        let result = StepResult::failed(if is_timeout { reason::TIMEOUT } else { reason }, message);
+        let is_timeout = reason == Reason::DeadlineExceeded && (!stopping || job["spec"]["activeDeadlineSeconds"] == 1);
+        let result = StepResult::failed(if is_timeout { Reason::Timeout } else { reason }, message);
         return StepObservation::Finished(StepResult {
             running_at,
             finished_at: time(&failed["lastTransitionTime"]),
@@ -287,17 +287,18 @@ fn evaluate_job(job: &Value, stopping: bool) -> StepObservation {
         });
     }
     let [active, succeeded, failed] = ["active", "succeeded", "failed"].map(|it| status[it].as_i64().unwrap_or(0));
-    let message = if holds("FailureTarget").is_some_and(|condition| condition["reason"] == reason::DEADLINE_EXCEEDED) {
-        // The Job controller counts the pods that it stops as failed.
-        "the Job is stopping its pods".to_owned()
-    } else if job["spec"]["suspend"] == true {
-        "the Job is suspended".to_owned()
-    } else if [active, succeeded, failed] == [0; 3] {
-        // The Job controller reports a rejected pod only in an event.
-        "the Job has no pods yet; its events name the cause, such as a quota".to_owned()
-    } else {
-        format!("{active} active, {succeeded} succeeded, {failed} failed")
-    };
+    let message =
+        if holds("FailureTarget").is_some_and(|condition| condition["reason"] == Reason::DeadlineExceeded.as_str()) {
+            // The Job controller counts the pods that it stops as failed.
+            "the Job is stopping its pods".to_owned()
+        } else if job["spec"]["suspend"] == true {
+            "the Job is suspended".to_owned()
+        } else if [active, succeeded, failed] == [0; 3] {
+            // The Job controller reports a rejected pod only in an event.
+            "the Job has no pods yet; its events name the cause, such as a quota".to_owned()
+        } else {
+            format!("{active} active, {succeeded} succeeded, {failed} failed")
+        };
     StepObservation::Running { since: running_at, message }
 }
 

@@ -20,8 +20,8 @@ use crate::{
     },
 };
 use soak_api::{
+    Reason,
     checkpoint::{FailedPods, PreviousAttempt},
-    names::reason,
     text,
 };
 use soak_limits::clock;
@@ -92,7 +92,7 @@ impl JobPods {
             let more = if found.is_empty() { "" } else { " more" };
             pods.failures.push(PreviousAttempt {
                 attempt,
-                reason: reason::POD_FAILED.into(),
+                reason: Reason::PodFailed,
                 message: format!("{count}{more} of the Job's pods failed{problem}"),
                 transient: false,
                 started_at: ctx.started_at,
@@ -110,7 +110,7 @@ impl JobPods {
         if let Some(failure) = &mut result.failure {
             match pods.failures.last().and_then(|last| Some((last.pod.as_ref()?, &last.message))) {
                 Some((pod, message)) => failure.message = format!("{}; pod {pod}: {message}", failure.message),
-                None if failure.reason != reason::TIMEOUT => failure.message += &problem,
+                None if failure.reason != Reason::Timeout => failure.message += &problem,
                 None => {}
             }
         }
@@ -171,12 +171,12 @@ fn find_failure(pod: &DynamicObject, attempt: u32, now: DateTime<Utc>) -> Option
     });
     let (reason, message) = match &exit {
         Some((state, code, _)) if state["reason"] == "OOMKilled" => {
-            (reason::OOM_KILLED, format!("exit code {code}, because the container exceeded its memory limit"))
+            (Reason::OomKilled, format!("exit code {code}, because the container exceeded its memory limit"))
         }
-        Some((_, code, _)) => (reason::NON_ZERO_EXIT, format!("exit code {code}")),
+        Some((_, code, _)) => (Reason::NonZeroExit, format!("exit code {code}")),
         None if has_failed => {
-            let cause = status["reason"].as_str().map(|reason| format!(" ({})", text::cut(reason, text::REASON)));
-            (reason::POD_FAILED, format!("the pod failed without an exit code{}", cause.unwrap_or_default()))
+            let cause = status["reason"].as_str().map(|reason| format!(" ({})", Reason::from(reason)));
+            (Reason::PodFailed, format!("the pod failed without an exit code{}", cause.unwrap_or_default()))
         }
         None => return None,
     };
@@ -187,7 +187,7 @@ fn find_failure(pod: &DynamicObject, attempt: u32, now: DateTime<Utc>) -> Option
     let name = text::cut(&pod.name_any(), text::MESSAGE);
     let attempt = PreviousAttempt {
         attempt,
-        reason: reason.into(),
+        reason,
         message,
         transient: false,
         started_at: time("startedAt"),

@@ -12,7 +12,8 @@ use crate::steps::{
     pod::manifest::{self, FILES_PATH, MAX_FILES_BYTES, PodParts},
 };
 use soak_api::{
-    names::{label, reason},
+    Reason,
+    names::label,
     spec::{
         load::{LoadSpec, Script},
         step::{Action, LoadStep},
@@ -70,9 +71,9 @@ pub fn worker_manifest(
     assignment: &Assignment,
 ) -> Result<Value, StepResult> {
     let (Some(plan), Action::Load(fields)) = (&step.load, &step.action) else {
-        return Err(StepResult::failed(reason::INVALID, format!("{}: must be a load", step.field)));
+        return Err(StepResult::failed(Reason::Invalid, format!("{}: must be a load", step.field)));
     };
-    let invalid = |problem: String| StepResult::failed(reason::INVALID, format!("{}.{problem}", plan.field));
+    let invalid = |problem: String| StepResult::failed(Reason::Invalid, format!("{}.{problem}", plan.field));
     if let Some(limit) = settings.max_workers.filter(|limit| plan.workers > *limit) {
         return Err(invalid(format!(
             "workers: must be at most {limit}; the administrator can change this with --load-max-workers"
@@ -139,7 +140,7 @@ pub fn worker_manifest(
 fn evaluate(plan: &LoadPlan, fields: &LoadStep, templates: &Value, scope: &Scope) -> Result<LoadSpec, StepResult> {
     let rendered = render_json(templates, scope);
     let mut rendered =
-        rendered.map_err(|error| StepResult::failed(reason::INVALID_EXPRESSION, format!("{}: {error}", plan.field)))?;
+        rendered.map_err(|error| StepResult::failed(Reason::InvalidExpression, format!("{}: {error}", plan.field)))?;
     for script in LoadStep::SCRIPTS {
         if let Some((source, field)) = fields.0.pointer(script).zip(rendered.pointer_mut(script)) {
             field.clone_from(source);
@@ -149,7 +150,7 @@ fn evaluate(plan: &LoadPlan, fields: &LoadStep, templates: &Value, scope: &Scope
         keep_strings(&templates[plan.spec.generator()], generator);
     }
     let parsed = LoadStep(rendered).parse(&plan.field);
-    parsed.map(|(spec, _)| spec).map_err(|error| StepResult::failed(reason::INVALID, error.to_string()))
+    parsed.map(|(spec, _)| spec).map_err(|error| StepResult::failed(Reason::Invalid, error.to_string()))
 }
 
 /// Converts the results of expressions such as `${cycle.number}` back to strings.

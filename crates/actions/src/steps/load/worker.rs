@@ -28,10 +28,7 @@ use super::{
 };
 use crate::steps::pod::state;
 use soak_analysis::load::Tick;
-use soak_api::{
-    checkpoint::Failure,
-    names::{label, reason},
-};
+use soak_api::{Reason, checkpoint::Failure, names::label};
 use soak_limits::clock;
 use soak_net::cluster::{
     Cluster,
@@ -183,12 +180,7 @@ impl Supervisor {
                 misses += 1;
                 if misses.is_multiple_of(20) && self.is_missing().await {
                     let message = "the pod was deleted".into();
-                    return Failure {
-                        reason: reason::POD_DELETED.into(),
-                        message,
-                        transient: true,
-                        ..Failure::default()
-                    };
+                    return Failure { reason: Reason::PodDeleted, message, transient: true, ..Failure::default() };
                 }
                 sleep(POLL_INTERVAL).await;
                 continue;
@@ -199,7 +191,7 @@ impl Supervisor {
                     Err(failure) if !pod.has_ended() || failure.class.is_transient() && !pod.is_deleted => {
                         let message = format!("failed to read the log: {}", failure.message);
                         self.set_state(WorkerState::Unreadable(Failure {
-                            reason: failure.class.reason().into(),
+                            reason: failure.class.reason(),
                             message,
                             ..Failure::default()
                         }));
@@ -299,14 +291,10 @@ async fn read_line(log: &mut (impl AsyncBufRead + Unpin)) -> std::io::Result<Opt
 /// Returns why a pod has ended. The kubelet adds the end of the log to the message, which explains nothing if it consists of ticks.
 fn describe_end(failure: Option<Failure>, has_ticks: bool) -> Failure {
     match failure {
-        Some(Failure { exit_code: Some(code), reason, .. }) if has_ticks && reason == reason::NON_ZERO_EXIT => {
+        Some(Failure { exit_code: Some(code), reason, .. }) if has_ticks && reason == Reason::NonZeroExit => {
             Failure { reason, message: format!("exit code {code}"), ..Failure::default() }
         }
         Some(failure) => failure,
-        None => Failure {
-            reason: reason::POD_FAILED.into(),
-            message: "the container has exited".into(),
-            ..Failure::default()
-        },
+        None => Failure { reason: Reason::PodFailed, message: "the container has exited".into(), ..Failure::default() },
     }
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::object::{ObjectClient, WriteMode};
 use crate::steps::context::{StartedStep, StepContext, StepHandle, failed_request, rejected};
-use soak_api::names::{label, reason};
+use soak_api::{Reason, names::label};
 use soak_net::cluster::error::Class;
 use soak_plan::protocol::observations::{StepObservation, StepResult};
 
@@ -76,7 +76,7 @@ pub(crate) async fn create_once(
             Ok(None) => {
                 let message =
                     format!("{} existed, but was deleted before this step could create it", target.display_name());
-                Err(StartedStep::finished(StepResult::transient(reason::ALREADY_EXISTS, message)))
+                Err(StartedStep::finished(StepResult::transient(Reason::AlreadyExists, message)))
             }
             // The object exists. The watch or `confirm_absent` will show who created it.
             Err(_) => Err(StartedStep::with_handle(StepObservation::Unknown, handle)),
@@ -98,7 +98,7 @@ pub(crate) async fn create_once(
 
 fn already_exists(target: &ObjectClient) -> StepResult {
     let message = format!("{} already exists and was not created by this run", target.display_name());
-    StepResult::failed(reason::ALREADY_EXISTS, message)
+    StepResult::failed(Reason::AlreadyExists, message)
 }
 
 /// Evaluates the object of an attempt. A background step fails if another client is deleting its object, which can take longer than the
@@ -113,7 +113,7 @@ pub(crate) fn unless_deleted(
     match evaluate(object) {
         observation if !is_deleted || matches!(observation, StepObservation::Finished(_)) => observation,
         _ => StepObservation::Finished(StepResult::failed(
-            reason::DELETED,
+            Reason::Deleted,
             "another step or client is deleting the object",
         )),
     }
@@ -144,7 +144,7 @@ pub(crate) async fn confirm_absent(
                     "was deleted by another client"
                 };
                 let message = format!("{} {change}", target.display_name());
-                return StepObservation::Finished(StepResult::failed(reason::DELETED, message));
+                return StepObservation::Finished(StepResult::failed(Reason::Deleted, message));
             }
             match found {
                 Some(_) => StepObservation::Finished(already_exists(target)),

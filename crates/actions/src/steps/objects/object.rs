@@ -10,7 +10,7 @@ use crate::steps::{
     outputs,
     preflight::permissions::{Reference, object_ref},
 };
-use soak_api::{names::reason, spec::step::ResourceRef};
+use soak_api::{Reason, spec::step::ResourceRef};
 use soak_net::cluster::{
     error::ApiFailure,
     kinds::group_version_kind,
@@ -62,7 +62,7 @@ impl StepContext<'_> {
         for (what, text) in [("name", name.as_str()), ("namespace", namespace)] {
             if !is_path_segment(text) {
                 return Err(ObjectError::Invalid(StepResult::failed(
-                    reason::INVALID,
+                    Reason::Invalid,
                     format!("{}: `{text}` is not a valid {what}", self.step.field),
                 )));
             }
@@ -85,7 +85,7 @@ pub(crate) fn render_reference(ctx: &StepContext<'_>, resource: &ResourceRef) ->
         Value::String(text) => Ok(text),
         value @ (Value::Number(_) | Value::Bool(_)) => Ok(value.to_string()),
         _ => Err(StepResult::failed(
-            reason::INVALID_EXPRESSION,
+            Reason::InvalidExpression,
             format!("{}: `{text}` must return a string", ctx.step.field),
         )),
     };
@@ -113,7 +113,7 @@ pub(crate) fn watched_object(lease: &Lease) -> WatchedObject {
         Lookup::Absent => WatchedObject::Object(Value::Null),
         Lookup::Present(object) => WatchedObject::Object(serde_json::to_value(&*object).unwrap_or_default()),
         Lookup::Failed { message, transient: true, .. } => WatchedObject::Unavailable(running(message)),
-        Lookup::Failed { reason, .. } if reason == reason::NOT_FOUND => {
+        Lookup::Failed { reason, .. } if reason == Reason::NotFound => {
             WatchedObject::Unavailable(StepObservation::Finished(StepResult::failed(reason, MISSING_KIND)))
         }
         Lookup::Failed { reason, message, transient: false } => {
@@ -161,14 +161,14 @@ pub(crate) fn evaluate_conditions(
     let failed = ctx.step.failure_condition.as_ref().map(|failure| (failure.source(), failure.evaluate(&scope)));
     if let Some((source, Ok(true))) = failed {
         return StepObservation::Finished(StepResult::failed(
-            reason::CONDITION_FAILED,
+            Reason::ConditionFailed,
             format!("`{source}` is true{}", status_summary(&object)),
         ));
     }
     let succeeded = ctx.step.success_condition.as_ref().map(|success| (success, success.evaluate(&scope)));
     let mut results = failed.iter().map(|(_, holds)| holds).chain(succeeded.iter().map(|(_, holds)| holds));
     if let Some(message) = results.find_map(|holds| explain_missing_output(holds.as_ref().err()?, &scope)) {
-        return StepObservation::Finished(StepResult::failed(reason::INVALID_EXPRESSION, message));
+        return StepObservation::Finished(StepResult::failed(Reason::InvalidExpression, message));
     }
     // Other errors can be temporary, such as an index into a list that is still empty. Such an error fails the step only if
     // `successCondition` is true or unset.
@@ -178,7 +178,7 @@ pub(crate) fn evaluate_conditions(
         && succeeded.as_ref().is_none_or(|(_, holds)| *holds == Ok(true))
     {
         return StepObservation::Finished(StepResult::failed(
-            reason::INVALID_EXPRESSION,
+            Reason::InvalidExpression,
             format!("failureCondition: {error}"),
         ));
     }

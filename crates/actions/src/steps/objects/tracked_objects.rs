@@ -9,8 +9,9 @@ use crate::steps::{
     context::RunIdentity,
 };
 use soak_api::{
+    Reason,
     checkpoint::{MAX_UNREVERTED_INJECTIONS, RunState, TrackedObject},
-    names::{label, reason},
+    names::label,
 };
 use soak_net::cluster::{
     Cluster,
@@ -106,12 +107,12 @@ pub async fn delete_tracked_object(
 
 /// Returns a message if the object is an injection whose fault may remain. Deleting the injection would hide the fault.
 fn describe_unreverted_fault(tracked: &TrackedObject, injection: &Value, run: &RunState) -> Option<String> {
-    let is_deleted = run.termination.as_ref().is_some_and(|it| it.reason == reason::DELETED);
+    let is_deleted = run.termination.as_ref().is_some_and(|it| it.reason == Reason::Deleted);
     let can_keep = tracked.is_injection() && !is_deleted && run.unreverted_injections.len() < MAX_UNREVERTED_INJECTIONS;
     // If a Toxiproxy server no longer exists, the operator retries the revert until the injection is deleted.
     let is_reverting = injection["phase"] == "Reverting" && injection["journal"][0]["revert"]["type"] != "Toxic";
     let message = injection["message"].as_str().unwrap_or_default();
-    (can_keep && (is_reverting || injection["reason"] == reason::LEFT_BEHIND))
+    (can_keep && (is_reverting || injection["reason"] == Reason::LeftBehind.as_str()))
         .then(|| format!("the fault is not reverted: {message}"))
 }
 

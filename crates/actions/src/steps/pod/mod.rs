@@ -27,7 +27,7 @@ use super::{
 };
 use manifest::PodParts;
 use soak_api::{
-    names::reason,
+    Reason,
     spec::step::{PodStep, ResourceRef},
 };
 use soak_limits::clock;
@@ -124,7 +124,7 @@ pub(super) fn manifest(ctx: &StepContext<'_>, step: &PodStep) -> Result<Value, S
         helper_image: ctx.settings.helper_image.as_deref(),
     };
     manifest::build(step, parts)
-        .map_err(|problem| StepResult::failed(reason::INVALID, format!("{}.pod.{problem}", ctx.step.field)))
+        .map_err(|problem| StepResult::failed(Reason::Invalid, format!("{}.pod.{problem}", ctx.step.field)))
         .and_then(|manifest| ctx.reserve_memory(manifest))
 }
 
@@ -151,7 +151,7 @@ impl StepKind for PodStep {
         let is_ours = |object: &DynamicObject| create::is_owned(ctx, object);
         match create::create_once(&target, &manifest, StepHandle::default(), is_ours).await {
             Ok((_, handle)) => StartedStep::with_handle(
-                StepObservation::Pending { reason: reason::CREATED.into(), message: String::new() },
+                StepObservation::Pending { reason: Reason::Created, message: String::new() },
                 handle,
             ),
             Err(started) => started,
@@ -192,7 +192,7 @@ impl StepKind for PodStep {
                 }
                 if handle.is_some_and(StepHandle::existed) {
                     return StepObservation::Finished(StepResult::transient(
-                        reason::POD_DELETED,
+                        Reason::PodDeleted,
                         "the pod was deleted by another client",
                     ));
                 }
@@ -203,7 +203,7 @@ impl StepKind for PodStep {
                     StepObservation::Unknown
                 } else {
                     StepObservation::Finished(StepResult::failed(
-                        reason::ALREADY_EXISTS,
+                        Reason::AlreadyExists,
                         format!("pod {name} already exists and was not created by this run"),
                     ))
                 }

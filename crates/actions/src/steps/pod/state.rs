@@ -3,7 +3,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::outputs_file;
-use soak_api::{checkpoint::OutputValue, names::reason};
+use soak_api::{Reason, checkpoint::OutputValue};
 use soak_net::cluster::pods::{ContainerState, ContainerSummary, PodSummary};
 use soak_plan::protocol::observations::{StepObservation, StepResult};
 
@@ -44,12 +44,12 @@ pub(crate) fn evaluate(pod: &PodSummary, accepted: &[i32], stopping: bool, now: 
         let was_stopped = stopping && pod.deletion_timestamp.is_some() && pod.active_deadline_seconds == Some(1);
         let timed_out = !failed_by_itself && (was_stopped || !matches!(deadline, Deadline::NotReached));
         let mut result = main_container_result(pod, &terminated, timed_out);
-        if let Some(failure) = result.failure.as_mut().filter(|it| it.reason == reason::TIMEOUT)
+        if let Some(failure) = result.failure.as_mut().filter(|it| it.reason == Reason::Timeout)
             && stopping
             && pod.active_deadline_seconds != Some(1)
         {
             // The original deadline has ended the pod, so the engine must not ignore the failure.
-            failure.reason = reason::DEADLINE_EXCEEDED.into();
+            failure.reason = Reason::DeadlineExceeded;
         }
         return StepObservation::Finished(with_pod(pod, result));
     }
@@ -150,11 +150,11 @@ fn main_container_failure(
 ) -> Option<StepResult> {
     // A container that exited by itself before it was killed keeps its result.
     if terminated.was_killed() && terminated.reason == "OOMKilled" {
-        return Some(StepResult::failed(reason::OOM_KILLED, "the container exceeded its memory limit"));
+        return Some(StepResult::failed(Reason::OomKilled, "the container exceeded its memory limit"));
     }
     // A background step that was stopped at its deadline must not lose its outputs silently.
     if let Some(problem) = bad_outputs.filter(|_| timed_out && terminated.has_succeeded) {
-        return Some(StepResult::failed(reason::INVALID_OUTPUT, problem.clone()));
+        return Some(StepResult::failed(Reason::InvalidOutput, problem.clone()));
     }
     if timed_out {
         return Some(timeout_failure(pod));
@@ -167,18 +167,18 @@ fn main_container_failure(
         return Some(deletion_failure(pod));
     }
     if terminated.has_succeeded {
-        return bad_outputs.map(|problem| StepResult::failed(reason::INVALID_OUTPUT, problem.clone()));
+        return bad_outputs.map(|problem| StepResult::failed(Reason::InvalidOutput, problem.clone()));
     }
     Some(match terminated.reason {
-        "OOMKilled" => StepResult::failed(reason::OOM_KILLED, "the container exceeded its memory limit"),
-        "ContainerStatusUnknown" => StepResult::transient(reason::NODE_LOST, "the node could not find the container"),
-        "StartError" | "ContainerCannotRun" => StepResult::failed(reason::START_ERROR, first_line(terminated.message)),
+        "OOMKilled" => StepResult::failed(Reason::OomKilled, "the container exceeded its memory limit"),
+        "ContainerStatusUnknown" => StepResult::transient(Reason::NodeLost, "the node could not find the container"),
+        "StartError" | "ContainerCannotRun" => StepResult::failed(Reason::StartError, first_line(terminated.message)),
         _ => {
             let details = match outputs_file::parse(terminated.message).unwrap_or_default().get("message") {
                 Some(OutputValue::Text(message)) if !message.trim().is_empty() => describe_message(message),
                 _ => describe_message(terminated.message),
             };
-            StepResult::failed(reason::NON_ZERO_EXIT, format!("exit code {}{details}", terminated.exit_code))
+            StepResult::failed(Reason::NonZeroExit, format!("exit code {}{details}", terminated.exit_code))
         }
     })
 }
@@ -209,7 +209,7 @@ fn deadline(pod: &PodSummary, terminated: &Terminated<'_>) -> Deadline {
 
 fn timeout_failure(pod: &PodSummary) -> StepResult {
     let limit = pod.active_deadline_seconds.map_or_else(String::new, |seconds| format!(" after {seconds} s"));
-    StepResult::failed(reason::TIMEOUT, format!("the kubelet stopped the pod{limit} (activeDeadlineSeconds)"))
+    StepResult::failed(Reason::Timeout, format!("the kubelet stopped the pod{limit} (activeDeadlineSeconds)"))
 }
 
 /// A container that terminated before the request to delete its pod exited by itself.
@@ -223,7 +223,7 @@ fn ended_by_deletion(pod: &PodSummary, terminated: &Terminated<'_>) -> bool {
 fn deletion_failure(pod: &PodSummary) -> StepResult {
     let when = if pod.main_container.is_some() { "while it was running" } else { "before it started" };
     disruption_failure(pod).unwrap_or_else(|| {
-        StepResult::transient(reason::POD_DELETED, format!("the pod was deleted by another client {when}"))
+        StepResult::transient(Reason::PodDeleted, format!("the pod was deleted by another client {when}"))
     })
 }
 
@@ -231,23 +231,23 @@ fn deletion_failure(pod: &PodSummary) -> StepResult {
 fn disruption_failure(pod: &PodSummary) -> Option<StepResult> {
     let message = |fallback: &str| if pod.message.is_empty() { fallback.to_owned() } else { pod.message.clone() };
     match pod.reason.as_str() {
-        "Evicted" => return Some(StepResult::transient(reason::EVICTED, message("the node evicted the pod"))),
+        "Evicted" => return Some(StepResult::transient(Reason::Evicted, message("the node evicted the pod"))),
         "Preempting" | "Preempted" => {
             return Some(StepResult::transient(
-                reason::PREEMPTED,
+                Reason::Preempted,
                 message("the pod was preempted by a pod with higher priority"),
             ));
         }
-        "NodeLost" => return Some(StepResult::transient(reason::NODE_LOST, message("the node was lost"))),
+        "NodeLost" => return Some(StepResult::transient(Reason::NodeLost, message("the node was lost"))),
         "Shutdown" | "NodeShutdown" | "Terminated" => {
-            return Some(StepResult::transient(reason::NODE_SHUTDOWN, message("the node was shut down")));
+            return Some(StepResult::transient(Reason::NodeShutdown, message("the node was shut down")));
         }
         "NodeAffinity" | "UnexpectedAdmissionError" => {
-            return Some(StepResult::transient(reason::NODE_REFUSED, message("the node rejected the pod")));
+            return Some(StepResult::transient(Reason::NodeRefused, message("the node rejected the pod")));
         }
         reason if reason.starts_with("OutOf") => {
             return Some(StepResult::transient(
-                reason::NODE_REFUSED,
+                Reason::NodeRefused,
                 message("the node has insufficient resources for the pod"),
             ));
         }
@@ -256,9 +256,9 @@ fn disruption_failure(pod: &PodSummary) -> Option<StepResult> {
     let target = pod.condition("DisruptionTarget").filter(|condition| condition.is_true)?;
     let message = || if target.message.is_empty() { target.reason.clone() } else { target.message.clone() };
     Some(match target.reason.as_str() {
-        "PreemptionByScheduler" => StepResult::transient(reason::PREEMPTED, message()),
-        "DeletionByTaintManager" | "DeletionByPodGC" => StepResult::transient(reason::NODE_LOST, message()),
-        _ => StepResult::transient(reason::EVICTED, message()),
+        "PreemptionByScheduler" => StepResult::transient(Reason::Preempted, message()),
+        "DeletionByTaintManager" | "DeletionByPodGC" => StepResult::transient(Reason::NodeLost, message()),
+        _ => StepResult::transient(Reason::Evicted, message()),
     })
 }
 
@@ -284,7 +284,7 @@ fn pod_result(pod: &PodSummary) -> Option<StepResult> {
     {
         let details = describe_message(message);
         let result = StepResult::failed(
-            reason::INIT_CONTAINER_FAILED,
+            Reason::InitContainerFailed,
             format!("init container {} failed with exit code {exit_code}{details}", init.name),
         );
         return Some(with_exit_code(result, exit_code));
@@ -294,7 +294,7 @@ fn pod_result(pod: &PodSummary) -> Option<StepResult> {
     }
     match pod.phase.as_str() {
         "Failed" => {
-            let reason = if pod.reason.is_empty() { reason::POD_FAILED } else { &pod.reason };
+            let reason = if pod.reason.is_empty() { Reason::PodFailed } else { pod.reason.as_str().into() };
             Some(StepResult::transient(
                 reason,
                 if pod.message.is_empty() {
@@ -305,7 +305,7 @@ fn pod_result(pod: &PodSummary) -> Option<StepResult> {
             ))
         }
         // Without a container status, the result is unknown.
-        "Succeeded" => Some(StepResult::transient(reason::NODE_LOST, "the pod terminated without a container status")),
+        "Succeeded" => Some(StepResult::transient(Reason::NodeLost, "the pod terminated without a container status")),
         _ => None,
     }
 }
@@ -336,27 +336,26 @@ fn evaluate_waiting_pod(pod: &PodSummary, now: DateTime<Utc>) -> StepObservation
             _ => None,
         };
         return result.map_or_else(
-            || StepObservation::Pending { reason: reason.to_owned(), message },
+            || StepObservation::Pending { reason: reason.into(), message },
             |result| StepObservation::Finished(with_pod(pod, result)),
         );
     }
     let runs = |init: &&ContainerSummary| !init.is_sidecar && matches!(init.state, ContainerState::Running { .. });
     if let Some(init) = pod.init_containers.iter().find(runs) {
         return StepObservation::Pending {
-            reason: reason::INITIALIZING.into(),
+            reason: Reason::Initializing,
             message: format!("init container {} is running", init.name),
         };
     }
     let unscheduled = pod.conditions.iter().find(|condition| condition.type_ == "PodScheduled" && !condition.is_true);
     match unscheduled {
         Some(condition) => {
-            StepObservation::Pending { reason: condition.reason.clone(), message: condition.message.clone() }
+            StepObservation::Pending { reason: condition.reason.as_str().into(), message: condition.message.clone() }
         }
-        None if pod.node.is_none() => StepObservation::Pending {
-            reason: reason::UNSCHEDULABLE.into(),
-            message: "the pod is not scheduled yet".into(),
-        },
-        None => StepObservation::Pending { reason: reason::STARTING.into(), message: String::new() },
+        None if pod.node.is_none() => {
+            StepObservation::Pending { reason: Reason::Unschedulable, message: "the pod is not scheduled yet".into() }
+        }
+        None => StepObservation::Pending { reason: Reason::Starting, message: String::new() },
     }
 }
 

@@ -17,7 +17,7 @@ use crate::steps::{
     StepKind,
     context::{RunIdentity, StepContext, StepSettings},
 };
-use soak_api::{checkpoint::SectionKind, each_kind, names::reason, spec::step::Action};
+use soak_api::{Reason, checkpoint::SectionKind, each_kind, spec::step::Action};
 use soak_expr::Scope;
 use soak_limits::{clock, fair};
 use soak_net::cluster::{
@@ -61,10 +61,7 @@ async fn run_checks(
     check_service_account(&clusters.operator_cluster, run).await?;
     for (cluster_name, (_, health)) in &clusters.remote_clusters {
         if !health.is_reachable {
-            return Err(retry_later(
-                reason::CLUSTER_UNREACHABLE,
-                format!("cluster {cluster_name}: {}", health.message),
-            ));
+            return Err(retry_later(Reason::ClusterUnreachable, format!("cluster {cluster_name}: {}", health.message)));
         }
     }
     let steps: Vec<(StepKey, &StepPlan, Cow<'_, Scope>)> =
@@ -89,7 +86,7 @@ async fn run_checks(
             let connected_cluster = if step.action.runs_on_operator_cluster() { "" } else { &*cluster_name };
             let cluster = clusters
                 .get(connected_cluster)
-                .map_err(|failure| retry_later(reason::CLUSTER_UNREACHABLE, failure.message))?;
+                .map_err(|failure| retry_later(Reason::ClusterUnreachable, failure.message))?;
             contexts.push(StepContext {
                 run,
                 key,
@@ -181,7 +178,7 @@ async fn check_service_account(cluster: &Cluster, run: &RunIdentity) -> Result<(
             Ok(())
         }
         Ok(None) => Err(retry_later(
-            reason::NOT_FOUND,
+            Reason::NotFound,
             format!(
                 "service account {} does not exist; create it, or set spec.serviceAccountName to another one",
                 run.account()
@@ -215,7 +212,7 @@ async fn check_namespaces<'a>(
         }
         match cluster.find_namespace(&namespace).await {
             Ok(None) => {
-                return Err(retry_later(reason::NOT_FOUND, format!("{field}: namespace {namespace} does not exist")));
+                return Err(retry_later(Reason::NotFound, format!("{field}: namespace {namespace} does not exist")));
             }
             Ok(Some(_)) => {}
             Err(failure) if failure.class == Class::Forbidden => {}
@@ -244,7 +241,7 @@ async fn check_permissions<'a>(
                     && created.may_have_crds
                     && may_be_custom(&group_version_kind(&it.api_version, &it.kind)) => {}
             Err(failure) if failure.class == Class::Invalid => {
-                return Err(invalid(ctx, reason::INVALID_SPEC, &failure.message));
+                return Err(invalid(ctx, Reason::InvalidSpec, &failure.message));
             }
             Err(failure) => {
                 return Err(retry_later(failure.class.reason(), format!("{}: {}", ctx.step.field, failure.message)));
@@ -254,9 +251,9 @@ async fn check_permissions<'a>(
     let Some(first) = first else { return Ok(()) };
     match describe_missing_permissions(first.cluster, cluster_name, &first.run.account(), &permissions).await {
         Ok(None) => Ok(()),
-        Ok(Some(message)) => Err(retry_later(reason::PERMISSION_DENIED, message)),
+        Ok(Some(message)) => Err(retry_later(Reason::PermissionDenied, message)),
         Err(failure) if failure.class == Class::Invalid => {
-            Err(Validation::Invalid { reason: reason::INVALID_SPEC.into(), message: failure.message })
+            Err(Validation::Invalid { reason: Reason::InvalidSpec, message: failure.message })
         }
         Err(failure) => Err(retry_later(failure.class.reason(), failure.message)),
     }
@@ -269,7 +266,7 @@ async fn dry_run_step(ctx: &StepContext<'_>, created: &CreatedObjects) -> Result
         Err(DryRunError::Invalid(result)) => {
             let failure = result.failure.unwrap_or_default();
             // The sample variables may lack a value that the run will have.
-            if failure.reason == reason::INVALID_EXPRESSION {
+            if failure.reason == Reason::InvalidExpression {
                 return Ok(());
             }
             if failure.transient {
@@ -279,7 +276,7 @@ async fn dry_run_step(ctx: &StepContext<'_>, created: &CreatedObjects) -> Result
                 .message
                 .strip_prefix(&ctx.step.field)
                 .map_or(failure.message.as_str(), |rest| rest.trim_start_matches([':', ' ']));
-            return Err(invalid(ctx, reason::INVALID_SPEC, message));
+            return Err(invalid(ctx, Reason::InvalidSpec, message));
         }
         Err(DryRunError::Rejected(failure)) => failure,
     };
@@ -292,20 +289,20 @@ async fn dry_run_step(ctx: &StepContext<'_>, created: &CreatedObjects) -> Result
             Err(invalid(ctx, failure.class.reason(), &failure.message))
         }
         Class::AccountMissing | Class::NotFound => {
-            Err(retry_later(reason::NOT_FOUND, format!("{}: {}", ctx.step.field, failure.message)))
+            Err(retry_later(Reason::NotFound, format!("{}: {}", ctx.step.field, failure.message)))
         }
         class => Err(retry_later(class.reason(), format!("{}: {}", ctx.step.field, failure.message))),
     }
 }
 
-fn invalid(ctx: &StepContext<'_>, reason: &str, message: &str) -> Validation {
+fn invalid(ctx: &StepContext<'_>, reason: impl Into<Reason>, message: &str) -> Validation {
     let field = &ctx.step.field;
     // The message starts with the path of a field within the step.
     let message = if message.starts_with('.') { format!("{field}{message}") } else { format!("{field}: {message}") };
     Validation::Invalid { reason: reason.into(), message }
 }
 
-fn retry_later(reason: &str, message: String) -> Validation {
+fn retry_later(reason: impl Into<Reason>, message: String) -> Validation {
     Validation::NotYet { reason: reason.into(), message }
 }
 

@@ -18,9 +18,9 @@ use soak_plan::{
 #[test]
 fn interrupted_injection_reverts_fault_without_waiting_for_recovery() {
     for (act, ending, message) in [
-        (Event::Abort, reason::ABORTED, "The injection was aborted and the fault was reverted"),
-        (Event::KillSwitch(true), reason::HALTED, "The kill switch ended the injection and the fault was reverted"),
-        (Event::Delete, reason::DELETED, "The injection was deleted and the fault was reverted"),
+        (Event::Abort, "Aborted", "The injection was aborted and the fault was reverted"),
+        (Event::KillSwitch(true), "Halted", "The kill switch ended the injection and the fault was reverted"),
+        (Event::Delete, "Deleted", "The injection was deleted and the fault was reverted"),
     ] {
         let mut world =
             World::new(&json!({"duration": "1h", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
@@ -37,7 +37,7 @@ fn interrupted_injection_reverts_fault_without_waiting_for_recovery() {
             (None, None),
             "the operator did not check the recovery"
         );
-        assert_eq!(world.deleted, ending == reason::DELETED);
+        assert_eq!(world.deleted, ending == "Deleted");
     }
     for act in [Event::Abort, Event::Delete] {
         let mut world =
@@ -77,10 +77,10 @@ fn terminating_injection_is_not_deleted_again() {
 #[test]
 fn fault_that_another_client_reverts_ends_its_injection() {
     for (act, reason, state, message) in [
-        (Event::ChangeField, reason::TARGET_MODIFIED, EntryState::Superseded, "The fault ended"),
+        (Event::ChangeField, "TargetModified", EntryState::Superseded, "The fault ended"),
         // A replaced target is part of the recovery.
-        (Event::DeleteTarget, reason::RECOVERED, EntryState::TargetDeleted, "The fault has ended; ConfigMap settings"),
-        (Event::ReplaceTarget, reason::RECOVERED, EntryState::TargetDeleted, "The fault has ended; ConfigMap settings"),
+        (Event::DeleteTarget, "Recovered", EntryState::TargetDeleted, "The fault has ended; ConfigMap settings"),
+        (Event::ReplaceTarget, "Recovered", EntryState::TargetDeleted, "The fault has ended; ConfigMap settings"),
     ] {
         let mut world = World::new(&json!({"duration": "1h"})).in_phase(InjectionPhase::Injected);
         world.advance_time(TimeDelta::seconds(7));
@@ -102,7 +102,7 @@ fn fault_stays_active_on_other_targets_unless_client_has_ended_it() {
     let mut world = World::new(&json!({"duration": "1h"})).in_phase(InjectionPhase::Injected);
     world.injection.status.as_mut().unwrap().journal = journal_entries(&["a", "b"]);
     let ended = |by_client| entry(EntryObservation::Ended { by_client, message: "changed".into() });
-    assert_eq!(world.decide(&ended(true)).status.termination_reason, reason::TARGET_MODIFIED);
+    assert_eq!(world.decide(&ended(true)).status.termination_reason, "TargetModified");
     let InjectionDecision { status, effects, .. } = world.decide(&ended(false));
     assert_eq!(status.phase, InjectionPhase::Injected);
     assert_eq!(effects, [InjectionEffect::CheckFault(0), InjectionEffect::CheckFault(1)]);
@@ -120,7 +120,7 @@ fn terminating_target_has_its_grace_period_to_stop() {
     assert_eq!((status.phase, effects), (InjectionPhase::Injecting, vec![InjectionEffect::Inject(0)]));
     assert_eq!(wake_at, Some(until + TimeDelta::seconds(60)));
     world.advance_time(TimeDelta::minutes(1));
-    assert_eq!(world.decide(&InjectionObservations::default()).status.termination_reason, reason::INJECTION_TIMEOUT);
+    assert_eq!(world.decide(&InjectionObservations::default()).status.termination_reason, "InjectionTimeout");
 }
 
 /// The result of the deletion is lost if another client changes the injection at the same time.
@@ -183,13 +183,13 @@ fn search_result_decides_whether_fault_is_injected() {
     let targets = || TargetSearch::Targets { journal: journal_entries(&["a"]), matched_targets: None, warning: None };
     let dry = "The API server accepted the fault in a dry run; no target was changed";
     for (more, found, phase, reason, message) in [
-        (json!({}), nothing(), Failed, reason::NO_MATCHING_TARGET, "no such pod"),
-        (json!({"onNoTarget": "Skip"}), nothing(), Skipped, reason::NO_MATCHING_TARGET, "no such pod"),
-        (json!({"onNoTarget": "Wait"}), nothing(), Pending, reason::NO_MATCHING_TARGET, "no such pod"),
+        (json!({}), nothing(), Failed, "NoMatchingTarget", "no such pod"),
+        (json!({"onNoTarget": "Skip"}), nothing(), Skipped, "NoMatchingTarget", "no such pod"),
+        (json!({"onNoTarget": "Wait"}), nothing(), Pending, "NoMatchingTarget", "no such pod"),
         (json!({}), later, Pending, "TooManyActive", "3 are active"),
         (json!({}), never, Failed, "PermissionDenied", "may not patch"),
-        (json!({"dryRun": true}), targets(), Skipped, reason::DRY_RUN_SUCCEEDED, dry),
-        (json!({}), targets(), Injecting, reason::INJECTING, ""),
+        (json!({"dryRun": true}), targets(), Skipped, "DryRunSucceeded", dry),
+        (json!({}), targets(), Injecting, "Injecting", ""),
     ] {
         let mut spec = json!({"duration": "10s"});
         spec.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
@@ -298,7 +298,7 @@ fn fault_on_replaced_cluster_is_reported_as_left_behind() {
         world.injection.status = Some(status);
     }
     let status = world.status();
-    assert_eq!((status.reason.as_str(), status.journal[0].state), (reason::LEFT_BEHIND, EntryState::LeftBehind));
+    assert_eq!((status.reason.as_str(), status.journal[0].state), ("LeftBehind", EntryState::LeftBehind));
     let recovered = soak_api::status::condition::find(&status.conditions, "Recovered").unwrap();
     assert_eq!(recovered.status, soak_api::ConditionStatus::False);
 }
@@ -310,7 +310,7 @@ fn irreversible_fault_is_reported_as_left_behind() {
     start_revert(&mut world);
     let irreversible = EntryObservation::Irreversible { message: "the object is immutable now".into() };
     let status = world.decide(&entry(irreversible)).status;
-    assert_eq!((status.phase, status.reason.as_str()), (InjectionPhase::Failed, reason::LEFT_BEHIND));
+    assert_eq!((status.phase, status.reason.as_str()), (InjectionPhase::Failed, "LeftBehind"));
 }
 
 #[test]
@@ -411,7 +411,7 @@ fn rejected_credentials_do_not_count_against_recovery() {
     world.settle_after(TimeDelta::seconds(10));
     let recovery = soak_plan::protocol::injection::RecoveryState::Unreadable { message: "expired".into() };
     let observations = InjectionObservations { recovery, ..InjectionObservations::default() };
-    for (minutes, expected) in [(2, reason::RECOVERING), (4, reason::CLUSTER_UNREACHABLE)] {
+    for (minutes, expected) in [(2, "Recovering"), (4, "ClusterUnreachable")] {
         world.now += TimeDelta::minutes(minutes);
         assert_eq!(world.decide(&observations).status.reason, expected);
     }
@@ -444,7 +444,7 @@ fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
     let ended = EntryObservation::Ended { by_client: true, message: String::new() };
     for observation in [ended, EntryObservation::TargetModified { message: String::new() }] {
         observations.entries = (0..status.journal.len()).map(|index| (index, observation.clone())).collect();
-        assert_eq!(world.decide(&observations).status.termination_reason, reason::TARGET_MODIFIED);
+        assert_eq!(world.decide(&observations).status.termination_reason, "TargetModified");
     }
     let message = world.decide(&observations).status.message;
     assert!(message.starts_with("The fault ended while the operator could not check it, possibly"), "{message}");
@@ -453,12 +453,12 @@ fn fault_that_client_ends_during_downtime_of_operator_is_not_complete() {
 #[test]
 fn fault_that_ends_while_its_cluster_is_unreachable_is_not_complete() {
     let ended = EntryObservation::Ended { by_client: true, message: String::new() };
-    let failed = EntryObservation::Failed { reason: reason::CONDITION_FAILED.into(), message: "crashed".into() };
+    let failed = EntryObservation::Failed { reason: "ConditionFailed".into(), message: "crashed".into() };
     for (abort, late_check, expected) in [
-        (false, None, reason::RECOVERED),
-        (false, Some(ended.clone()), reason::TARGET_MODIFIED),
-        (true, Some(ended), reason::TARGET_MODIFIED),
-        (false, Some(failed), reason::CONDITION_FAILED),
+        (false, None, "Recovered"),
+        (false, Some(ended.clone()), "TargetModified"),
+        (true, Some(ended), "TargetModified"),
+        (false, Some(failed), "ConditionFailed"),
     ] {
         let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
         world.injection.spec.abort = abort;
@@ -518,10 +518,10 @@ fn blocked_injection_keeps_reason_while_waiting_for_step() {
     let mut world = World::new(&json!({"duration": "4s"}));
     world.has_finalizer = true;
     world.reconcile_once();
-    for reason in [reason::PERMISSION_DENIED, reason::STEP_NOT_ACTIVE, reason::PENDING] {
+    for reason in ["PermissionDenied", "StepNotActive", "Pending"] {
         let search = Some(TargetSearch::NotYet { reason: reason.into(), message: "cause".into() });
         let status = world.decide(&InjectionObservations { search, ..Default::default() }).status;
-        assert_eq!(world.injection.status.insert(status).reason, reason::PERMISSION_DENIED);
+        assert_eq!(world.injection.status.insert(status).reason, "PermissionDenied");
     }
 }
 
@@ -530,7 +530,7 @@ fn abort_fails_injection_only_if_it_is_stuck() {
     let mut searching = World::new(&json!({"duration": "4s"}));
     searching.has_finalizer = true;
     searching.reconcile_once();
-    assert_eq!(searching.status().reason, reason::PENDING);
+    assert_eq!(searching.status().reason, "Pending");
     searching.apply(Event::Abort);
     searching.settle();
     assert_eq!(searching.status().failure_message, "");
@@ -546,7 +546,7 @@ fn abort_fails_injection_only_if_it_is_stuck() {
 
 #[test]
 fn abort_fails_injection_whose_evictions_were_blocked() {
-    let exists = EntryObservation::NotInjected { reason: String::new(), message: String::new() };
+    let exists = EntryObservation::NotInjected { reason: soak_api::Reason::None, message: String::new() };
     let mut world = World::new(
         &json!({"patch": null, "node": {"drain": true}, "duration": "1m", "target": {"name": "web"}, "abort": true}),
     );
@@ -561,7 +561,7 @@ fn abort_fails_injection_whose_evictions_were_blocked() {
         let evicted = JournalEntry { state: EntryState::Injected, injected_at, ..Default::default() };
         world.injection.status = Some(soak_api::FailureInjectionStatus {
             phase: InjectionPhase::Reverting,
-            termination_reason: reason::ABORTED.into(),
+            termination_reason: "Aborted".into(),
             journal: vec![JournalEntry { message: message.into(), ..Default::default() }, evicted],
             ..Default::default()
         });
@@ -603,16 +603,16 @@ fn late_effect_of_pod_deletion_does_not_extend_recovery() {
         world.now = effect_at + TimeDelta::seconds(seconds);
         world.decide(&InjectionObservations { recovery, ..Default::default() }).status
     };
-    for (seconds, expected) in [(3, reason::RECOVERING), (5, reason::NOT_RECOVERED)] {
+    for (seconds, expected) in [(3, "Recovering"), (5, "NotRecovered")] {
         assert_eq!(decide(seconds, RecoveryState::Unhealthy { message: String::new() }).reason, expected);
     }
-    for (seconds, expected) in [(60, reason::RECOVERING), (300, reason::NOT_RECOVERED)] {
+    for (seconds, expected) in [(60, "Recovering"), (300, "NotRecovered")] {
         assert_eq!(decide(seconds, RecoveryState::Unconfirmed { message: String::new() }).reason, expected);
     }
     let healthy = decide(3, RecoveryState::Healthy { at: effect_at, unhealthy_at: None });
     assert_eq!((healthy.phase, healthy.time_to_recover_seconds), (InjectionPhase::Recovered, None));
     let late = RecoveryState::Healthy { at: effect_at + TimeDelta::seconds(1), unhealthy_at: Some(effect_at) };
-    assert_eq!(decide(5, late).reason, reason::NOT_RECOVERED);
+    assert_eq!(decide(5, late).reason, "NotRecovered");
 }
 
 #[test]
@@ -663,13 +663,13 @@ fn injection_of_run_follows_its_step() {
     injection.metadata.finalizers = Some(vec![soak_api::names::FINALIZER.into()]);
     let plan = InjectionPlan::parse(&injection.spec, "seed").unwrap();
     let restarted = InjectionObservations { since: Some(world.now), ..Default::default() };
-    assert_eq!(decide(Ok(&plan), &injection, &restarted, world.now).status.reason, reason::PENDING);
+    assert_eq!(decide(Ok(&plan), &injection, &restarted, world.now).status.reason, "Pending");
     let decide = |step| decide(Ok(&plan), &injection, &InjectionObservations { step, ..Default::default() }, world.now);
     let waiting = decide(None);
-    assert_eq!((waiting.status.reason.as_str(), waiting.effects), (reason::STEP_NOT_ACTIVE, Vec::new()));
+    assert_eq!((waiting.status.reason.as_str(), waiting.effects), ("StepNotActive", Vec::new()));
     assert_eq!(waiting.wake_at, Some(world.now + STEP_CHECK_INTERVAL));
     assert_eq!(decide(Some(StepState::Active)).effects, [InjectionEffect::FindTargets]);
-    assert_eq!(decide(Some(StepState::Stopping)).status.reason, reason::ABORTED);
+    assert_eq!(decide(Some(StepState::Stopping)).status.reason, "Aborted");
 }
 
 #[test]
@@ -746,7 +746,7 @@ fn aborted_injection_fails_if_its_fault_was_overdue() {
         world.advance_time(TimeDelta::seconds(seconds));
         world.apply(Event::Abort);
         world.injection.status = Some(world.decide(&InjectionObservations::default()).status);
-        let unchanged = EntryObservation::NotInjected { reason: String::new(), message: String::new() };
+        let unchanged = EntryObservation::NotInjected { reason: soak_api::Reason::None, message: String::new() };
         assert_eq!(world.decide(&entry(unchanged)).status.phase == InjectionPhase::Failed, fails);
     }
 }
@@ -781,7 +781,9 @@ fn aborted_injection_fails_if_deletion_of_one_target_has_failed() {
         world.apply(Event::Abort);
         let mut observations = InjectionObservations::default();
         world.injection.status = Some(world.decide(&observations).status);
-        observations.entries.insert(1, EntryObservation::NotInjected { reason: String::new(), message: String::new() });
+        observations
+            .entries
+            .insert(1, EntryObservation::NotInjected { reason: soak_api::Reason::None, message: String::new() });
         assert!(world.decide(&observations).status.failure_message.contains("internal error"), "{kind}");
     }
 }

@@ -41,14 +41,14 @@ fn conditions_and_message_follow_phase() {
     let mut world = World::new(&json!({"duration": "10s"}));
     world.reconcile_once();
     world.reconcile_once();
-    assert_eq!(reason_and_message(&world.status()), (reason::PENDING, "Searching for targets"));
+    assert_eq!(reason_and_message(&world.status()), ("Pending", "Searching for targets"));
     assert_eq!(conditions(&world), [True, Unknown, Unknown]);
     assert_eq!(world.wake_at, Some(world.now + TimeDelta::minutes(5)), "starting deadline");
 
     world.apply(Event::DenyWrites(true));
     world.settle();
     assert_eq!(world.status().phase, InjectionPhase::Injecting);
-    assert_eq!(reason_and_message(&world.status()), (reason::INJECTING, "ConfigMap settings: denied"));
+    assert_eq!(reason_and_message(&world.status()), ("Injecting", "ConfigMap settings: denied"));
     assert_eq!(conditions(&world), [True, Unknown, False]);
     assert_eq!(world.wake_at, Some(world.now + TimeDelta::seconds(60)), "timeout of the injection");
     assert_eq!(
@@ -59,17 +59,14 @@ fn conditions_and_message_follow_phase() {
 
     world.apply(Event::DenyWrites(false));
     world.settle_after(TimeDelta::seconds(5));
-    assert_eq!(
-        reason_and_message(&world.status()),
-        (reason::INJECTED, "The fault is active until 2027-01-15T08:00:15Z")
-    );
+    assert_eq!(reason_and_message(&world.status()), ("Injected", "The fault is active until 2027-01-15T08:00:15Z"));
     assert_eq!(conditions(&world), [True, True, False]);
     assert_eq!(world.status().deadline, Some(world.now + TimeDelta::seconds(10)), "the duration starts with the fault");
     assert_eq!(world.wake_at, world.status().deadline);
 
     world.apply(Event::DenyWrites(true));
     world.settle_after(TimeDelta::seconds(10));
-    assert_eq!(reason_and_message(&world.status()), (reason::REVERTING, "ConfigMap settings: denied"));
+    assert_eq!(reason_and_message(&world.status()), ("Reverting", "ConfigMap settings: denied"));
     assert_eq!(conditions(&world), [True, True, False]);
 
     world.apply(Event::DenyWrites(false));
@@ -77,7 +74,7 @@ fn conditions_and_message_follow_phase() {
     let status = world.status();
     assert_eq!(
         (status.phase, reason_and_message(&status)),
-        (InjectionPhase::Recovered, (reason::RECOVERED, "The fault has ended")),
+        (InjectionPhase::Recovered, ("Recovered", "The fault has ended")),
         "without `recovery`, the operator does not check whether the system is healthy"
     );
     assert_eq!(conditions(&world), [True; 3]);
@@ -116,22 +113,16 @@ fn final_conditions_show_whether_fault_was_injected_and_reverted() {
     let plain = json!({"duration": "10s"});
     let with_recovery = json!({"duration": "10s", "recovery": recovery()});
     let stories: [(&str, Story, _, _, &[&str]); 4] = [
-        (reason::NO_CHANGE, |world| world.value = "bad".into(), &plain, [False, False, False], &["InjectionFailed"]),
-        (reason::ABORTED, |world| world.apply(Event::Abort), &plain, [True, False, False], &[]),
+        ("NoChange", |world| world.value = "bad".into(), &plain, [False, False, False], &["InjectionFailed"]),
+        ("Aborted", |world| world.apply(Event::Abort), &plain, [True, False, False], &[]),
         (
-            reason::INJECTION_TIMEOUT,
+            "InjectionTimeout",
             |world| world.apply(Event::DenyWrites(true)),
             &plain,
             [False, False, False],
             &["InjectionFailed"],
         ),
-        (
-            reason::NOT_RECOVERED,
-            |_| {},
-            &with_recovery,
-            [False, True, False],
-            &["Injected", "Reverted", "InjectionFailed"],
-        ),
+        ("NotRecovered", |_| {}, &with_recovery, [False, True, False], &["Injected", "Reverted", "InjectionFailed"]),
     ];
     for (reason, apply_events, spec, expected, events) in stories {
         let mut world = World::new(spec);
@@ -144,7 +135,7 @@ fn final_conditions_show_whether_fault_was_injected_and_reverted() {
         assert_eq!((world.status().reason.as_str(), conditions(&world)), (reason, expected));
         let status = world.status();
         let recovered = condition::find(&status.conditions, "Recovered").unwrap();
-        assert_eq!(recovered.reason, if expected[1] == True { reason } else { reason::NOT_INJECTED });
+        assert_eq!(recovered.reason, if expected[1] == True { reason } else { "NotInjected" });
         assert_eq!(world.status().failure_message.is_empty(), expected[0] == True, "{reason}");
         assert_eq!(world.events, events, "{reason}");
     }
@@ -159,7 +150,7 @@ fn message_describes_first_unfinished_target() {
     observations.entries.insert(0, EntryObservation::Reverted { message: "restored".into() });
     observations.entries.insert(2, EntryObservation::Retrying { message: "denied".into() });
     let InjectionDecision { status, effects, .. } = world.decide(&observations);
-    assert_eq!(reason_and_message(&status), (reason::REVERTING, "ConfigMap c: denied"));
+    assert_eq!(reason_and_message(&status), ("Reverting", "ConfigMap c: denied"));
     assert_eq!(effects, [InjectionEffect::Revert(1), InjectionEffect::Revert(2)]);
 }
 
@@ -210,17 +201,13 @@ fn recovery_message_stays_until_next_observation() {
     world.settle_after(TimeDelta::seconds(10));
     world.apply(Event::DenyWrites(false));
     world.run_until(InjectionPhase::Recovering);
-    assert_eq!(
-        reason_and_message(&world.status()),
-        (reason::RECOVERING, ""),
-        "the message of the previous phase is removed"
-    );
+    assert_eq!(reason_and_message(&world.status()), ("Recovering", ""), "the message of the previous phase is removed");
     let mut unseen = world.clone();
     unseen.advance_time(TimeDelta::minutes(1));
     let effects = unseen.decide(&InjectionObservations::default()).effects;
     assert_eq!(effects, [InjectionEffect::CheckRecovery], "no system fails without a check");
     world.settle();
-    assert_eq!(reason_and_message(&world.status()), (reason::RECOVERING, "ill"));
+    assert_eq!(reason_and_message(&world.status()), ("Recovering", "ill"));
     assert_eq!(conditions(&world), [True, True, False]);
     assert_eq!(world.wake_at, Some(world.now + TimeDelta::minutes(1)));
     // A restarted operator has no observations yet.
@@ -246,6 +233,6 @@ fn recovery_during_downtime_of_operator_neither_fails_nor_is_measured() {
     assert!(status.message.contains("unknown, because the operator was down"), "{}", status.message);
     world.advance_time(TimeDelta::seconds(10));
     for recovery in [unhealthy, RecoveryState::Healthy { at: world.now, unhealthy_at: Some(at) }] {
-        assert_eq!(decide(&world, recovery).status.reason, reason::NOT_RECOVERED);
+        assert_eq!(decide(&world, recovery).status.reason, "NotRecovered");
     }
 }

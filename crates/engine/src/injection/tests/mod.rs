@@ -11,10 +11,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use serde_json::{Value, json};
 
 use super::InjectionDecision;
-use soak_api::{
-    names::reason,
-    status::injection::{EntryState, InjectionPhase},
-};
+use soak_api::status::injection::{EntryState, InjectionPhase};
 use soak_plan::protocol::injection::{EntryObservation, InjectionEffect, InjectionObservations};
 use world::{Event, World};
 
@@ -46,7 +43,7 @@ fn fault_is_journaled_then_injected_then_reverted() {
 
 #[test]
 fn fault_without_its_effect_is_reverted_but_not_measured() {
-    for (healthy, expected) in [(false, reason::RECOVERED), (true, reason::NO_EFFECT)] {
+    for (healthy, expected) in [(false, "Recovered"), (true, "NoEffect")] {
         let mut world = World::new(&json!({"duration": "10s", "effect": recovery()}));
         world.healthy = healthy;
         world.settle();
@@ -65,7 +62,7 @@ fn conflicting_injection_clears_journal_and_searches_again() {
         ..InjectionObservations::default()
     };
     let InjectionDecision { status, effects, .. } = world.decide(&observations);
-    assert_eq!((status.phase, status.reason.as_str()), (InjectionPhase::Pending, reason::CONFLICT));
+    assert_eq!((status.phase, status.reason.as_str()), (InjectionPhase::Pending, "Conflict"));
     assert!(status.journal.is_empty() && status.deadline.is_none());
     assert_eq!(effects, [InjectionEffect::FindTargets]);
     world.injection.status = Some(status);
@@ -77,9 +74,9 @@ fn kill_switch_delays_injection_until_starting_deadline() {
     let mut world = World::new(&json!({"duration": "10s", "startingDeadline": "30s"}));
     world.apply(Event::KillSwitch(true));
     world.settle();
-    assert_eq!((world.status().phase, world.status().reason.as_str()), (InjectionPhase::Pending, reason::HALTED));
+    assert_eq!((world.status().phase, world.status().reason.as_str()), (InjectionPhase::Pending, "Halted"));
     world.settle_after(TimeDelta::seconds(31));
-    assert_eq!(world.status().reason, reason::STARTING_DEADLINE_EXCEEDED);
+    assert_eq!(world.status().reason, "StartingDeadlineExceeded");
     assert_eq!((world.status().phase, world.value.as_str()), (InjectionPhase::Failed, "good"));
 }
 
@@ -89,7 +86,7 @@ fn fault_without_change_is_rejected() {
     world.value = "bad".into();
     world.settle();
     let status = world.status();
-    assert_eq!((status.phase, status.reason.as_str()), (InjectionPhase::Failed, reason::NO_CHANGE));
+    assert_eq!((status.phase, status.reason.as_str()), (InjectionPhase::Failed, "NoChange"));
     assert!(status.journal.is_empty() && status.message.contains("would not change"), "{}", status.message);
     assert!(!status.message.contains("null"), "{}", status.message);
 
@@ -104,7 +101,7 @@ fn fault_starts_at_requested_time() {
     let mut world = World::new(&json!({"duration": "1s"}));
     world.injection.spec.start_at = Some(world.now + TimeDelta::seconds(60));
     world.settle();
-    assert_eq!(world.status().reason, reason::SCHEDULED);
+    assert_eq!(world.status().reason, "Scheduled");
     world.advance_time(TimeDelta::seconds(60));
     world.run_until(InjectionPhase::Injected);
 }
@@ -117,7 +114,7 @@ fn starting_deadline_applies_while_operator_is_down() {
     world.injection.spec.start_at = Some(world.now + TimeDelta::seconds(10));
     world.now += TimeDelta::seconds(60);
     world.settle();
-    assert_eq!(world.status().reason, reason::STARTING_DEADLINE_EXCEEDED);
+    assert_eq!(world.status().reason, "StartingDeadlineExceeded");
 
     let mut world = World::new(&json!({"duration": "1s", "startingDeadline": "30s"}));
     world.injection.metadata.creation_timestamp = Some(at(world.now));
@@ -133,11 +130,7 @@ fn injection_times_out_after_one_minute() {
     assert_eq!(world.status().phase, InjectionPhase::Injecting);
     world.settle_after(TimeDelta::seconds(61));
     let status = world.status();
-    assert_eq!(
-        (status.phase, status.reason.as_str()),
-        (InjectionPhase::Failed, reason::INJECTION_TIMEOUT),
-        "{status:#?}"
-    );
+    assert_eq!((status.phase, status.reason.as_str()), (InjectionPhase::Failed, "InjectionTimeout"), "{status:#?}");
     assert!(status.message.contains("denied"), "{}", status.message);
     assert_eq!((world.value.as_str(), world.has_finalizer), ("good", false));
 }
@@ -162,7 +155,7 @@ fn change_by_other_client_prevents_injection() {
     let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injecting);
     world.apply(Event::ChangeField);
     world.settle();
-    assert_eq!(world.status().reason, reason::TARGET_MODIFIED);
+    assert_eq!(world.status().reason, "TargetModified");
     assert_eq!((world.status().phase, world.value.as_str()), (InjectionPhase::Failed, "theirs"));
     assert_eq!(world.status().journal[0].state, EntryState::NotInjected);
 }
@@ -179,7 +172,7 @@ fn injection_fails_if_system_does_not_recover() {
     assert_eq!(healthy.status().phase, InjectionPhase::Recovered);
     assert!(healthy.status().time_to_recover_seconds.is_some_and(|seconds| seconds >= 10.0));
     world.settle_after(TimeDelta::seconds(61));
-    assert_eq!((world.status().phase, world.status().reason.as_str()), (InjectionPhase::Failed, reason::NOT_RECOVERED));
+    assert_eq!((world.status().phase, world.status().reason.as_str()), (InjectionPhase::Failed, "NotRecovered"));
 }
 
 #[test]

@@ -380,7 +380,7 @@ fn conditions_wait_until_monitor_has_read_objects_after_previous_step() {
         world.advance_seconds(6);
         world.monitors.get_mut("m").unwrap().read_at = Some(at(11));
         world.evaluate(11, Some(11.0));
-        world.check_failure(reason::ASSERTION_FAILED);
+        world.check_failure("AssertionFailed");
     }
 }
 

@@ -185,7 +185,7 @@ fn failed_runs_do_not_displace_first_baseline() {
     for (hour, phase) in [(13, RunPhase::Inconclusive), (14, RunPhase::Failed), (15, RunPhase::Failed)] {
         let name = format!("nightly-20261125{hour}00");
         world.advance_to(&format!("25T{hour}:00:00"));
-        world.finish_with_reason(&name, phase, if hour == 13 { reason::NO_BASELINE } else { "" });
+        world.finish_with_reason(&name, phase, if hour == 13 { "NoBaseline" } else { "" });
     }
     assert_eq!(world.deleted_runs, ["nightly-202611251400"]);
 }
@@ -194,7 +194,7 @@ fn failed_runs_do_not_displace_first_baseline() {
 fn dry_run_neither_displaces_baseline_nor_hides_failure() {
     use RunPhase::{Failed, Succeeded};
     let mut world = World::new(&json!({"successfulRunsHistoryLimit": 1, "schedule": "0 * * * *"}));
-    for (hour, phase, reason) in [(13, Succeeded, ""), (14, Failed, ""), (15, Succeeded, reason::DRY_RUN_SUCCEEDED)] {
+    for (hour, phase, reason) in [(13, Succeeded, ""), (14, Failed, ""), (15, Succeeded, "DryRunSucceeded")] {
         world.advance_to(&format!("25T{hour}:00:00"));
         world.finish_with_reason(&format!("nightly-20261125{hour}00"), phase, reason);
     }

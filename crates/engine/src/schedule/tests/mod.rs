@@ -155,7 +155,7 @@ impl World {
     fn finish_with_reason(&mut self, name: &str, phase: RunPhase, reason: &str) {
         let now = self.now;
         let run = self.run(name);
-        (run.phase, run.finished_at, run.history) = (phase, Some(now), History::of(phase, reason, false));
+        (run.phase, run.finished_at, run.history) = (phase, Some(now), History::of(phase, &reason.into(), false));
         self.reconcile();
     }
 

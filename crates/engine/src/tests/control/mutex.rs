@@ -43,10 +43,10 @@ fn run_waiting_for_mutex_names_holder() {
         world.settle();
     }
     let status = world.status();
-    assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Validating, reason::WAITING_FOR_MUTEX));
+    assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Validating, "WaitingForMutex"));
     assert_eq!(status.message, "Waiting for run other, which holds mutex hubs");
     assert!(status.started_at.is_none() && world.created_pods.is_empty());
-    assert_eq!(world.events, [reason::WAITING_FOR_MUTEX], "the event is emitted once");
+    assert_eq!(world.events, ["WaitingForMutex"], "the event is emitted once");
     world.mutex = MutexObservation::Free;
     world.crash();
     assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded);

@@ -106,9 +106,9 @@ fn stopped_injection_reports_remaining_fault() {
     world.step_observations.insert(key.clone(), active);
     world.edit(json!({"abort": true}));
     world.settle();
-    world.finish_step(key, StepResult::failed(reason::LEFT_BEHIND, "immutable"));
+    world.finish_step(key, StepResult::failed("LeftBehind", "immutable"));
     let section = world.next_decision().status.current_section.unwrap();
-    assert!(section.phases[0].steps.iter().any(|step| step.reason == reason::LEFT_BEHIND), "{section:#?}");
+    assert!(section.phases[0].steps.iter().any(|step| step.reason == "LeftBehind"), "{section:#?}");
     let name = world.status().tracked_objects[0].name.clone();
     assert_eq!(world.next_decision().status.tracked_objects, [], "only the injection has the old values");
     let message = world.run_for(HOUR).message;
@@ -130,16 +130,16 @@ fn fail_tolerated_injection(reason: &str) -> World {
 
 #[test]
 fn run_whose_fault_remains_fails_although_criteria_are_met() {
-    for failure in [reason::LEFT_BEHIND, reason::STOP_TIMEOUT] {
+    for failure in ["LeftBehind", "StopTimeout"] {
         let status = fail_tolerated_injection(failure).run_for(HOUR);
         assert_eq!(status.cycles.succeeded, 1);
-        assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Failed, reason::LEFT_BEHIND), "{failure}");
+        assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Failed, "LeftBehind"), "{failure}");
     }
 }
 
 #[test]
 fn late_revert_does_not_fail_run() {
-    let mut world = fail_tolerated_injection(reason::STOP_TIMEOUT);
+    let mut world = fail_tolerated_injection("StopTimeout");
     world.advance_seconds(150);
     assert_eq!(world.status().cycles.succeeded, 1);
     world.blocks_deletions = false;
@@ -148,7 +148,7 @@ fn late_revert_does_not_fail_run() {
 
 #[test]
 fn downtime_does_not_count_as_time_to_delete_object() {
-    let mut world = fail_tolerated_injection(reason::STOP_TIMEOUT);
+    let mut world = fail_tolerated_injection("StopTimeout");
     let tracked = world.status().tracked_objects;
     world.now += HOUR;
     world.restarted_at = Some(world.now);
@@ -273,7 +273,7 @@ fn fault_delayed_past_last_step_is_untested() {
 #[test]
 fn fault_that_ends_before_next_step_is_untested() {
     for (end, expected_reason, verdict) in
-        [("revertedAt", reason::NO_OVERLAP, RunPhase::Inconclusive), ("other", "", RunPhase::Succeeded)]
+        [("revertedAt", "NoOverlap", RunPhase::Inconclusive), ("other", "", RunPhase::Succeeded)]
     {
         let sleep = |name| json!({"name": name, "sleep": {"duration": "9s"}});
         let fault = json!({"name": "fault", "background": true, "readyCondition": "false", "inject": {"template": {}}});

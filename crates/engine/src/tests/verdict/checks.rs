@@ -388,7 +388,7 @@ fn fault_does_not_explain_abort() {
     (phase.outcome, phase.steps) = (Some(Outcome::Failed), vec![serde_json::from_value(step).unwrap()]);
     let section = json!({"section": "Cycle", "cycle": 1, "startedAt": now, "deadline": now, "phases": [phase]});
     let section = serde_json::from_value(section).unwrap();
-    for (reason, is_explained) in [(reason::NOT_RECOVERED, true), (reason::ABORTED, false)] {
+    for (reason, is_explained) in [("NotRecovered", true), ("Aborted", false)] {
         let failure = soak_api::checkpoint::Failure { reason: reason.into(), ..Default::default() };
         assert_eq!(crate::verdict::faults::explain(world.plan(), &section, &failure).is_some(), is_explained);
     }
@@ -401,7 +401,7 @@ fn faults_explain_failures_and_need_their_effect() {
     let status = execute_with(World::new(merge(steps, json!({"cycles": 4}))), |cycle, step| {
         let injected = returning(json!({"injectedAt": "2027-01-15T08:00:00Z", "hadEffect": cycle != 2}));
         match (cycle, step) {
-            (3, "kill") => StepResult { outputs: injected.outputs, ..StepResult::failed(reason::NOT_RECOVERED, "") },
+            (3, "kill") => StepResult { outputs: injected.outputs, ..StepResult::failed("NotRecovered", "") },
             (_, "kill") => injected,
             (4, _) => StepResult::failed("Wrong", "after the recovery"),
             _ => StepResult::succeeded(),
@@ -580,8 +580,8 @@ fn monitor_summary_has_no_float_conversion_error() {
 #[test]
 fn missing_recovery_prevents_success_of_recovery_time_check() {
     for (background, failure, statistic, seconds, phase) in [
-        (false, Some(reason::NOT_RECOVERED), "Max", 4, RunPhase::Failed),
-        (true, Some(reason::ABORTED), "Max", 4, RunPhase::Inconclusive),
+        (false, Some("NotRecovered"), "Max", 4, RunPhase::Failed),
+        (true, Some("Aborted"), "Max", 4, RunPhase::Inconclusive),
         // The system has recovered at an unknown time.
         (false, None, "Max", 4, RunPhase::Inconclusive),
         (false, None, "Max", 2, RunPhase::Succeeded),
@@ -644,7 +644,7 @@ fn lost_output_of_killed_step_prevents_success() {
 fn tolerated_failure_without_output_prevents_success() {
     let mut spec = spec(3, check(json!({"statistic": "Max", "max": 1})));
     spec["phases"][0]["steps"][0]["continueOnFailure"] = true.into();
-    let timeout = StepResult::failed(reason::TIMEOUT, "");
+    let timeout = StepResult::failed("Timeout", "");
     let result = |cycle, _: &str| if cycle == 1 { returning(json!({"x": 0})) } else { timeout.clone() };
     expect(
         &execute_with(World::new(spec), result),

@@ -9,7 +9,7 @@ use crate::{Decision, decide};
 use soak_api::{
     RunState,
     checkpoint::{Outcome, OutputValue, SectionKind, StepStatus},
-    names::{FINALIZER, reason},
+    names::FINALIZER,
     spec::{cluster::RoleSwapPolicy, step::StartBehavior},
 };
 use soak_plan::{
@@ -236,8 +236,8 @@ impl World {
             return;
         }
         if self.quota_exceeded {
-            let (reason, message) = (reason::QUOTA_EXCEEDED.to_owned(), "exceeded quota: pods".to_owned());
-            self.step_observations.insert(key.clone(), StepObservation::Rejected { reason, message });
+            let (reason, message) = ("QuotaExceeded".to_owned(), "exceeded quota: pods".to_owned());
+            self.step_observations.insert(key.clone(), StepObservation::Rejected { reason: reason.into(), message });
             return;
         }
         assert!(!self.created_pods.contains(key), "S1: a second pod for {key:?}");

@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use soak_api::{
-    SoakRun,
+    Reason, SoakRun,
     checkpoint::{BaselineData, Origin, RunState, is_same_cluster},
-    names::reason,
     records::{Environment, Measurement, SummaryRecord},
     spec::{
         criteria::{Difference, Statistic},
@@ -31,7 +30,7 @@ pub fn may_start_baseline(status: &RunState, is_older: bool) -> bool {
 pub(crate) fn is_needed_by_schedule(run: &SoakRun, status: &RunState) -> bool {
     let has_schedule = run.metadata.owner_references.iter().flatten().any(|owner| owner.kind == "SoakSchedule");
     let was_compared = status.checks.as_ref().is_some_and(|checks| !checks.baseline.runs.is_empty());
-    has_schedule && is_candidate(status) && (was_compared || status.reason == reason::NO_BASELINE)
+    has_schedule && is_candidate(status) && (was_compared || status.reason == Reason::NoBaseline)
 }
 
 /// Adds the measurements of an earlier run to the baseline of a run in `environment`.

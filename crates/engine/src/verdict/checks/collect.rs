@@ -7,8 +7,8 @@ use soak_analysis::{
     load::{Histogram, Tally},
 };
 use soak_api::{
+    Reason,
     checkpoint::{ChecksState, LoadResults, Outcome, SectionStatus, StepState, StepStatus},
-    names::reason,
     records::Measurement,
     spec::{criteria::Statistic, step::InjectStep},
     unit::Dimension,
@@ -92,7 +92,7 @@ impl CheckSamples {
     /// Adds the values that a cycle has measured.
     pub(super) fn add_cycle(&mut self, check: &CheckPlan, cycle: &SectionStatus, measurements: &[Measurement]) {
         // Such a cycle has no measurements, so none are missing.
-        if cycle.failure.as_ref().is_some_and(|failure| failure.reason == reason::NO_EFFECT) {
+        if cycle.failure.as_ref().is_some_and(|failure| failure.reason == Reason::NoEffect) {
             return;
         }
         let at = cycle.started_at.timestamp_millis();

@@ -5,8 +5,8 @@
 
 use crate::report::{document::Report, records::RunRecords};
 use soak_api::{
+    Reason,
     checkpoint::{CheckStatus, Failure, Outcome, RunPhase, SectionKind, StepState},
-    names::reason,
     records::{CycleRecord, StepRecord},
 };
 
@@ -57,15 +57,15 @@ pub(crate) fn test_suites<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<Te
         _ => return suites,
     };
     let by_criteria = [
-        reason::CRITERIA_MET,
-        reason::CRITERIA_NOT_MET,
-        reason::INCONCLUSIVE,
-        reason::NO_BASELINE,
-        reason::FAILURE_POLICY_EXCEEDED,
-        reason::SETUP_FAILED,
-        reason::CLEANUP_FAILED,
+        Reason::CriteriaMet,
+        Reason::CriteriaNotMet,
+        Reason::Inconclusive,
+        Reason::NoBaseline,
+        Reason::FailurePolicyExceeded,
+        Reason::SetupFailed,
+        Reason::CleanupFailed,
     ]
-    .contains(&verdict.reason.as_str());
+    .contains(&verdict.reason);
     let mut cases: Vec<TestCase<'_>> = report.checks.iter().map(|check| check_case(&check.status)).collect();
     let mut outcomes = run.sections().map(|it| it.outcome).chain(report.checks.iter().map(|it| it.status.outcome));
     if !by_criteria || !outcomes.any(|it| it == outcome) {

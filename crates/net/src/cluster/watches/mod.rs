@@ -168,7 +168,7 @@ impl Watches {
                     let selection = WatchSelector { page_size, lists_after_outage: true, ..WatchSelector::default() };
                     let followed = watch_objects(api.clone(), selection, |event| {
                         if let Err(failure) = &event {
-                            tracing::debug!(reason = failure.class.reason(), error = %failure, kind = types.kind, "watch failed; restarting it");
+                            tracing::debug!(reason = %failure.class.reason(), error = %failure, kind = types.kind, "watch failed; restarting it");
                             on_failure("shared", failure);
                         }
                         let runs = lock(&sink).handle_event(event, &types);

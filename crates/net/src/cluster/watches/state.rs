@@ -23,6 +23,7 @@ use super::{
     assumed::{AssumedState, Assumptions, ResponseState},
     cached_object::CachedObject,
 };
+use soak_api::Reason;
 use soak_limits::memory::CacheMemory;
 
 /// State of a watched object.
@@ -37,7 +38,7 @@ pub enum Lookup {
     /// The object can't be watched.
     Failed {
         /// Machine-readable reason in CamelCase.
-        reason: String,
+        reason: Reason,
         /// Human-readable cause.
         message: String,
         /// Whether a later attempt may succeed.
@@ -160,7 +161,7 @@ impl WatchState {
                     || failure.class != Class::Conflict && (failure.class != Class::Transient || self.confirmed) =>
             {
                 Lookup::Failed {
-                    reason: failure.class.reason().into(),
+                    reason: failure.class.reason(),
                     message: failure.message.clone(),
                     transient: failure.class.is_transient(),
                 }

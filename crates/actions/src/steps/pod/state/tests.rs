@@ -56,9 +56,9 @@ fn evaluate(pod: &PodSummary, now: DateTime<Utc>) -> StepObservation {
 
 fn failure(observation: StepObservation) -> (String, bool) {
     match observation {
-        StepObservation::Finished(result) => {
-            result.failure.map_or_else(|| ("Succeeded".into(), false), |failure| (failure.reason, failure.transient))
-        }
+        StepObservation::Finished(result) => result
+            .failure
+            .map_or_else(|| ("Succeeded".into(), false), |failure| (failure.reason.into(), failure.transient)),
         other => (format!("{other:?}"), false),
     }
 }
