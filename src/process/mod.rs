@@ -5,24 +5,19 @@
 pub(crate) mod abort;
 mod image;
 pub(crate) mod leader;
+mod options;
+mod threads;
 
 use std::{
-    collections::BTreeSet,
     hash::{BuildHasher, RandomState},
     net::SocketAddr,
-    panic::resume_unwind,
-    path::PathBuf,
     process::ExitCode,
-    thread,
     time::Duration,
 };
 
-use clap::Parser;
-use ipnet::IpNet;
-use rustix::process::{Resource, Rlimit, getrlimit, nice, setrlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::{
     net::TcpListener,
-    runtime::{Handle, RuntimeFlavor},
     signal::unix::{SignalKind, signal},
     sync::watch,
     task::{JoinError, JoinSet},
@@ -32,230 +27,21 @@ use tracing::{error, info, warn};
 use crate::{
     controller::{CACHES, Operator, OperatorSettings},
     process::{abort::abort_all, leader::Leadership},
-    telemetry::{self, Health, LogFormat, Metrics, Traces, server},
+    telemetry::{self, Health, Metrics, Traces, server},
 };
-use soak_actions::faults::{HelperSettings, InjectionLimits};
+use options::Command;
 use soak_api;
 use soak_expr::blocking;
-use soak_limits::{
-    LIMITS,
-    fair::{self, NAMESPACE},
-};
-use soak_net::{
-    cluster::client,
-    request::{self, Networks},
-};
-use soak_store::{StoreSettings, TenantClient};
+use soak_limits::fair;
+use soak_net::{cluster::client, request::Networks};
+use threads::{keep_workers_awake, run_with_low_priority};
+
+pub use options::Options;
 
 /// Time without progress of the main loop after which the liveness probe fails.
 const LIVENESS_TIMEOUT: Duration = Duration::from_mins(1);
-/// Timeout of a request to an object store.
-const STORE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time for running reconciles to finish after a signal.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(4);
-
-const EXIT_CODES: &str = "Exit codes:
-  0  The operator was stopped by SIGTERM or SIGINT, or the command succeeded
-  1  The operator failed to start or lost the leader lease, or the command failed
-  2  The arguments are invalid";
-
-/// Drives soak runs through Kubernetes custom resources.
-#[derive(Clone, Debug, Parser)]
-#[command(name = "soak-operator", version, after_help = EXIT_CODES)]
-pub struct Options {
-    /// Address on which the operator serves `/metrics`.
-    #[arg(long, env = "SOAK_METRICS_BIND_ADDRESS", default_value = "0.0.0.0:8080")]
-    metrics_bind_address: SocketAddr,
-    /// Address for `/healthz` and `/readyz`, such as `0.0.0.0:8081`. If absent, the operator serves no probes.
-    #[arg(long, env = "SOAK_HEALTH_PROBE_BIND_ADDRESS")]
-    health_probe_bind_address: Option<SocketAddr>,
-    /// Reconcile only while this replica holds the leader lease in the operator's namespace. Replicas that watch the same namespace
-    /// share one lease.
-    #[arg(long, env = "SOAK_LEADER_ELECT", default_value_t = false, num_args = 0..=1, require_equals = true, default_missing_value = "true", action = clap::ArgAction::Set)]
-    leader_elect: bool,
-    /// Namespace of the operator.
-    #[arg(long, env = "POD_NAMESPACE", default_value = "default")]
-    namespace: String,
-    /// Namespace whose runs the operator executes. Defaults to all namespaces.
-    #[arg(long, env = "SOAK_WATCH_NAMESPACE")]
-    watch_namespace: Option<String>,
-    /// Name of this replica in the leader lease and in events. It must be unique. Defaults to a random name.
-    #[arg(long, env = "POD_NAME")]
-    instance: Option<String>,
-    /// Format of the log lines: `json` or `text`.
-    #[arg(long, env = "SOAK_LOG_FORMAT", default_value_t = LogFormat::Json)]
-    log_format: LogFormat,
-    /// Minimum level of the log lines, or a filter as in `RUST_LOG`.
-    #[arg(long, env = "RUST_LOG", default_value = "info,kube_lease_manager=warn")]
-    log_level: String,
-    /// Maximum number of runs of one namespace that are reconciled concurrently. All namespaces together can have twice
-    /// as many.
-    #[arg(long, env = "SOAK_MAX_CONCURRENT_RECONCILES", default_value_t = 32, value_parser = clap::value_parser!(u16).range(1..=1024))]
-    max_concurrent_reconciles: u16,
-    /// Number of threads that reconcile runs. One namespace uses at most half of them. Long operations have additional
-    /// threads. Defaults to two threads for each processor.
-    #[arg(long, env = "SOAK_WORKER_THREADS", value_parser = clap::value_parser!(u16).range(1..=64))]
-    worker_threads: Option<u16>,
-    /// Maximum number of worker pods of one load.
-    #[arg(long, env = "SOAK_LOAD_MAX_WORKERS", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=256))]
-    load_max_workers: u32,
-    /// URL of an OpenTelemetry collector that receives the spans of runs over HTTP, such as `http://collector.monitoring:4318`. If absent, the operator exports no spans.
-    #[arg(long, env = "SOAK_OTLP_ENDPOINT")]
-    otlp_endpoint: Option<String>,
-    #[command(flatten)]
-    networks: NetworkOptions,
-    #[command(flatten)]
-    stores: StoreOptions,
-    #[command(flatten)]
-    injection_limits: InjectionLimitOptions,
-    #[command(flatten)]
-    helpers: HelperOptions,
-    #[command(subcommand)]
-    command: Option<Command>,
-}
-
-/// Additional commands of this binary.
-#[derive(Clone, Debug, clap::Subcommand)]
-enum Command {
-    /// Abort all runs and injections and wait until all faults are reverted. Run this command before you uninstall the operator.
-    AbortAll {
-        /// Time after which the command fails and prints the remaining runs and injections.
-        #[arg(long, default_value = "4m")]
-        timeout: soak_api::Duration,
-    },
-    #[command(flatten)]
-    Helper(soak_helper::Command),
-}
-
-/// Networks that users can reach through the operator with HTTP requests, kubeconfigs and object stores.
-#[derive(Clone, Debug, clap::Args)]
-struct NetworkOptions {
-    /// Networks that users can't reach, as CIDRs separated by commas. The host and the link of the operator and the
-    /// metadata services of clouds are denied by default.
-    #[arg(long, env = "SOAK_DENIED_NETWORKS", value_delimiter = ',')]
-    denied_networks: Vec<IpNet>,
-    /// Exceptions from the denied networks, as CIDRs separated by commas.
-    #[arg(long, env = "SOAK_ALLOWED_NETWORKS", value_delimiter = ',')]
-    allowed_networks: Vec<IpNet>,
-}
-
-/// Object stores that specs can use.
-#[derive(Clone, Debug, clap::Args)]
-struct StoreOptions {
-    /// Directory that contains all `file:` URLs of specs. If absent, specs can't use `file:` URLs.
-    #[arg(long, env = "SOAK_RESULTS_VOLUME_PATH")]
-    results_volume_path: Option<PathBuf>,
-    /// URLs of object stores, separated by commas, that all specs can access with the identity of the operator. Paths
-    /// below these URLs are included.
-    #[arg(long, env = "SOAK_RESULTS_ALLOWED_URLS", default_value = "", value_delimiter = ',')]
-    results_allowed_urls: Vec<String>,
-}
-
-impl StoreOptions {
-    fn settings(self, networks: Networks) -> Result<StoreSettings, StartError> {
-        let client = request::bounded_client(STORE_TIMEOUT, &networks).map_err(StartError::Http)?;
-        Ok(StoreSettings {
-            volume_path: self.results_volume_path.filter(|volume| !volume.as_os_str().is_empty()),
-            allowed_urls: self.results_allowed_urls.into_iter().filter(|url| !url.is_empty()).collect(),
-            tenant_client: Some(TenantClient { client, networks }),
-        })
-    }
-}
-
-/// Label that a namespace must have before its objects can be injection targets. `None` if no label is required.
-#[derive(Clone, Debug)]
-struct NamespaceLabel(Option<(String, String)>);
-
-/// Rejects text without a value, because a misspelled label would allow injections in all namespaces.
-fn parse_label(text: &str) -> Result<NamespaceLabel, String> {
-    if text.is_empty() {
-        return Ok(NamespaceLabel(None));
-    }
-    let (key, value) = text.split_once('=').filter(|(key, _)| !key.is_empty()).ok_or("must have the form KEY=VALUE")?;
-    Ok(NamespaceLabel(Some((key.to_owned(), value.to_owned()))))
-}
-
-/// Limits for failure injections.
-#[derive(Clone, Debug, clap::Args)]
-#[expect(clippy::struct_field_names, reason = "the names are those of the options")]
-struct InjectionLimitOptions {
-    /// Label, as KEY=VALUE, that a namespace must have before injections can affect its objects. If empty, no label is
-    /// required.
-    #[arg(long, env = "SOAK_INJECTION_NAMESPACE_LABEL", default_value = "soak.dev/injection=allowed", value_parser = parse_label)]
-    injection_namespace_label: NamespaceLabel,
-    /// Namespaces whose objects injections never affect, separated by commas. The namespace of the operator is always
-    /// protected.
-    #[arg(long, env = "SOAK_INJECTION_PROTECTED_NAMESPACES", default_value = "kube-system", value_delimiter = ',')]
-    injection_protected_namespaces: Vec<String>,
-    /// Allow injections to affect cluster-scoped objects, such as nodes.
-    #[arg(long, env = "SOAK_INJECTION_ALLOW_CLUSTER_SCOPED", default_value_t = false, num_args = 0..=1, require_equals = true, default_missing_value = "true", action = clap::ArgAction::Set)]
-    injection_allow_cluster_scoped: bool,
-    /// Maximum number of objects that one injection affects.
-    #[arg(long, env = "SOAK_INJECTION_MAX_TARGETS", default_value_t = 16)]
-    injection_max_targets: usize,
-    /// Maximum percentage of the matching targets that one injection affects.
-    #[arg(long, env = "SOAK_INJECTION_MAX_PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u8).range(1..=100))]
-    injection_max_percent: u8,
-    /// Maximum number of injections that are active at the same time. One namespace gets at most half of them.
-    #[arg(long, env = "SOAK_INJECTION_MAX_ACTIVE", default_value_t = 16)]
-    injection_max_active: usize,
-}
-
-impl InjectionLimitOptions {
-    fn limits(self, own_namespace: &str) -> InjectionLimits {
-        let Self {
-            injection_namespace_label,
-            injection_protected_namespaces,
-            injection_allow_cluster_scoped,
-            injection_max_targets,
-            injection_max_percent,
-            injection_max_active,
-        } = self;
-        let mut protected: BTreeSet<String> =
-            injection_protected_namespaces.into_iter().filter(|it| !it.is_empty()).collect();
-        protected.insert(own_namespace.to_owned());
-        InjectionLimits {
-            namespace_label: injection_namespace_label.0,
-            protected_namespaces: protected,
-            allow_cluster_scoped: injection_allow_cluster_scoped,
-            max_targets: injection_max_targets,
-            max_percent: usize::from(injection_max_percent),
-            max_active: injection_max_active,
-        }
-    }
-}
-
-/// Helper pods of failure injections and steps. They run the image of the operator.
-#[derive(Clone, Debug, clap::Args)]
-struct HelperOptions {
-    /// Image of the pods for loads, `stress` faults, node faults and artifacts. Defaults to the image of the operator's own pod.
-    #[arg(long, env = "SOAK_HELPER_IMAGE", default_value = "")]
-    helper_image: String,
-    /// Namespace of the node helpers. Its Pod Security level must allow privileged pods. If empty, node faults are
-    /// disabled.
-    #[arg(long, env = "SOAK_NODE_HELPER_NAMESPACE", default_value = "")]
-    node_helper_namespace: String,
-    /// Service account that creates the node helpers. If empty, node faults are disabled.
-    #[arg(long, env = "SOAK_NODE_HELPER_SERVICE_ACCOUNT", default_value = "")]
-    node_helper_service_account: String,
-    /// Whether the network plugin of the cluster enforces NetworkPolicies. If absent, faults that need NetworkPolicies
-    /// report that their effect is not verified.
-    #[arg(long, env = "SOAK_NETWORK_POLICY_ENFORCED", num_args = 1, action = clap::ArgAction::Set)]
-    network_policy_enforced: Option<bool>,
-}
-
-impl HelperOptions {
-    fn image(&self) -> Option<String> {
-        (!self.helper_image.is_empty()).then(|| self.helper_image.clone())
-    }
-
-    /// Returns the settings of the node helpers, or `None` if node faults are disabled.
-    fn node_helpers(&self) -> Option<HelperSettings> {
-        let (namespace, service_account) = (&self.node_helper_namespace, &self.node_helper_service_account);
-        let image = self.image().filter(|_| !namespace.is_empty() && !service_account.is_empty())?;
-        Some(HelperSettings { namespace: namespace.clone(), service_account: service_account.clone(), image })
-    }
-}
 
 /// Reason why the operator failed to start or stopped without a signal.
 #[derive(Debug, thiserror::Error)]
@@ -323,18 +109,6 @@ pub fn main(mut options: Options) -> ExitCode {
     }
 }
 
-/// Wakes an idle worker thread several times per second. If the worker that polls sockets and timers starts a long task, tokio does not
-/// wake another worker. One tenant could then block all reverts and the health probes.
-fn keep_workers_awake(runtime: Handle) {
-    const INTERVAL: Duration = Duration::from_millis(250);
-    thread::spawn(move || {
-        loop {
-            thread::sleep(INTERVAL);
-            runtime.spawn(async {});
-        }
-    });
-}
-
 /// Runs the command `abort-all`. An empty namespace stands for all namespaces.
 fn abort(namespace: Option<&str>, timeout: soak_api::Duration) -> ExitCode {
     let work = async {
@@ -355,31 +129,6 @@ fn abort(namespace: Option<&str>, timeout: soak_api::Duration) -> ExitCode {
             ExitCode::FAILURE
         }
     }
-}
-
-/// Increment of the nice value of these threads. Compared with other threads, they get a tenth of the processor time.
-const LOW_PRIORITY: i32 = 10;
-
-/// Runs a long operation on a thread with a low priority, so that reconciles don't wait for a processor. Another
-/// thread executes the other tasks of the current thread in this time.
-fn run_with_low_priority(work: &mut (dyn FnMut() + Send)) {
-    let runtime = Handle::try_current().ok().filter(|it| it.runtime_flavor() == RuntimeFlavor::MultiThread);
-    // A long operation can contain further long operations. Its thread has no runtime, so they don't wait for a second
-    // permit.
-    let Some(runtime) = runtime else { return work() };
-    tokio::task::block_in_place(|| {
-        let namespace = NAMESPACE.try_with(Clone::clone).unwrap_or_default();
-        fair::release_thread();
-        let _processor = runtime.block_on(LIMITS.long_operations.acquire(&namespace));
-        let work = || {
-            // If the priority can't be lowered, the operation runs with the normal priority.
-            let _ = nice(LOW_PRIORITY);
-            work();
-        };
-        thread::scope(|scope| scope.spawn(work).join()).unwrap_or_else(|panic| resume_unwind(panic));
-        // The task keeps its processor while it waits. This limits the number of tasks that continue after the timeout.
-        runtime.block_on(fair::reclaim_thread());
-    });
 }
 
 /// Returns a value that becomes true at SIGTERM or SIGINT.

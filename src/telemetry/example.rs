@@ -6,9 +6,8 @@ use chrono::DateTime;
 
 use super::{ErrorClass, Metrics, RunView, ScheduleState, StatusWrite, Timed};
 use soak_api::{
-    checkpoint::{
-        Alert, AlertState, Alerts, CheckResult, CheckStatus, ChecksState, Evidence, LoadStatus, Outcome, RunState,
-    },
+    RunState,
+    checkpoint::{Alert, AlertState, Alerts, CheckResult, CheckStatus, ChecksState, Evidence, LoadStatus, Outcome},
     spec::monitor::{AlertPolicy, Severity},
 };
 

@@ -8,7 +8,8 @@ use chrono::{DateTime, Utc};
 
 use super::families::{self, Sample, Value};
 use soak_api::{
-    checkpoint::{AlertState, Alerts, CheckResult, LoadStatus, Outcome, RunState},
+    RunState,
+    checkpoint::{AlertState, Alerts, CheckResult, LoadStatus, Outcome},
     spec::monitor::Severity,
 };
 

@@ -11,10 +11,9 @@ use opentelemetry::{
 use opentelemetry_sdk::trace::{SpanData, SpanEvents, SpanLinks};
 
 use soak_api::{
-    SoakRun,
+    RunState, SoakRun,
     checkpoint::{
-        Failure, Outcome, OutputValue, PhaseStatus, RunPhase, RunState, SectionKind, SectionStatus, StepState,
-        StepStatus,
+        Failure, Outcome, OutputValue, PhaseStatus, RunPhase, SectionKind, SectionStatus, StepState, StepStatus,
     },
     spec::step::InjectStep,
 };

@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tracing::warn;
 
 use super::spans;
-use soak_api::{SoakRun, checkpoint::RunState};
+use soak_api::{RunState, SoakRun};
 use soak_plan::Plan;
 
 /// Maximum number of spans that wait for their export.

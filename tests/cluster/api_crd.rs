@@ -5,7 +5,7 @@ use kube::client::Body;
 use serde_json::{Value, json};
 
 use crate::support::{Namespace, client, install_crds, wait_for};
-use soak_api::crds;
+use soak_manifests::crds;
 
 /// Maximum size of a CRD. Client-side apply copies the CRD into an annotation, and annotations are limited to 262,144 bytes.
 const MAX_CRD_BYTES: usize = 200_000;
@@ -600,7 +600,7 @@ async fn second_field_manager_applies_admission_policy_without_conflict() {
     let client = client().await;
     install_crds(&client).await;
     for (object, plural) in
-        soak_api::admission().iter().zip(["validatingadmissionpolicies", "validatingadmissionpolicybindings"])
+        soak_manifests::admission().iter().zip(["validatingadmissionpolicies", "validatingadmissionpolicybindings"])
     {
         let name = object["metadata"]["name"].as_str().unwrap();
         let request = Request::patch(format!(

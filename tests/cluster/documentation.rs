@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::support::Namespace;
 use soak_api::SoakRun;
-use soak_plan::run::Plan;
+use soak_plan::Plan;
 
 /// Adds all Markdown and YAML files below a directory.
 fn add_files(directory: &Path, files: &mut Vec<PathBuf>) {

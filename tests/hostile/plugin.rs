@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 
 use crate::support::plugin_path;
 use soak_api::{
-    checkpoint::{RunPhase, RunState},
+    RunState,
+    checkpoint::RunPhase,
     names::label,
     records::{Environment, Provenance, RunRef, SummaryRecord, digest},
 };

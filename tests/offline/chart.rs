@@ -73,7 +73,7 @@ fn chart_values_keep_delete_or_omit_crds_and_policy() {
             objects.iter().filter(|it| it["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep").count();
         (crds, policies, kept)
     };
-    let (crds, policies) = (soak_api::crds().len(), soak_api::admission().len());
+    let (crds, policies) = (soak_manifests::crds().len(), soak_manifests::admission().len());
     let kept = count(&[]);
     assert_eq!(kept, (crds, policies, crds + policies));
     assert_eq!(count(&["--set=crds.keep=false"]), (crds, policies, 0));
@@ -266,8 +266,8 @@ fn kustomize_builds_crds_separately() {
     }
     assert!(of_kind(&operator, "CustomResourceDefinition").is_empty());
     let crds = kustomize(&checkout("deploy/crds"));
-    assert_eq!(of_kind(&crds, "CustomResourceDefinition").len(), soak_api::crds().len());
-    assert_eq!(crds.len(), soak_api::crds().len() + soak_api::admission().len());
+    assert_eq!(of_kind(&crds, "CustomResourceDefinition").len(), soak_manifests::crds().len());
+    assert_eq!(crds.len(), soak_manifests::crds().len() + soak_manifests::admission().len());
 }
 
 #[test]

@@ -6,7 +6,7 @@ use regex::Regex;
 use serde_json::{Value, json};
 
 use soak_api::{FailureInjectionSpec, SoakRunSpec};
-use soak_plan::{injection::InjectionPlan, run::Plan};
+use soak_plan::{Plan, injection::InjectionPlan};
 
 /// Returns the paths of all fields that the schema of a CRD does not define.
 fn unknown_fields(path: &str, value: &Value, schema: &Value) -> Vec<String> {

@@ -264,7 +264,7 @@ pub async fn install_crds(client: &Client) {
         apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
     };
     let api: Api<CustomResourceDefinition> = Api::all(client.clone());
-    for crd in soak_api::crds() {
+    for crd in soak_manifests::crds() {
         let name = crd["metadata"]["name"].as_str().unwrap().to_owned();
         api.patch(&name, &PatchParams::apply("test").force(), &Patch::Apply(crd)).await.unwrap();
         wait_for("the CRD's establishment", || async {
@@ -275,7 +275,7 @@ pub async fn install_crds(client: &Client) {
         })
         .await;
     }
-    let [policy, binding] = soak_api::admission();
+    let [policy, binding] = soak_manifests::admission();
     let (name, parameters) = (policy["metadata"]["name"].as_str().unwrap(), PatchParams::apply("test").force());
     let policies: Api<ValidatingAdmissionPolicy> = Api::all(client.clone());
     policies.patch(name, &parameters, &Patch::Apply(&policy)).await.unwrap();

@@ -1,6 +1,8 @@
-//! Steps, faults and monitors, and the programs that they run in pods.
+//! Execution of steps, faults and monitors.
 //!
 //! Each kind of step or fault has its own file. These functions only execute what the engine decides. Start reading in [`steps`].
+//!
+//! This crate may use `soak-plan`, `soak-net` and `soak-helper`, but not the engine.
 
 mod declared_containers;
 pub mod faults;

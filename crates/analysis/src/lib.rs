@@ -2,6 +2,8 @@
 //!
 //! The values of a run resemble their neighbors, failures come in groups, and two runs never have the same conditions. All error rates
 //! consider this. `cargo xtask bench verdicts` measures them, and `docs/reference/statistics.md` lists them.
+//!
+//! This crate may use no other crate of the workspace.
 
 pub mod load;
 

@@ -7,7 +7,6 @@
 
 #![warn(missing_docs)]
 
-pub mod admission;
 pub mod checkpoint;
 pub mod duration;
 pub mod format;
@@ -22,7 +21,6 @@ pub mod test_switches;
 pub mod text;
 pub mod unit;
 
-pub use admission::admission;
 pub use checkpoint::RunState;
 pub use duration::Duration;
 pub use reason::Reason;
@@ -36,17 +34,10 @@ pub use spec::step::StepBody;
 pub use status::condition::{Condition, ConditionStatus};
 pub use status::injection::FailureInjectionStatus;
 
-/// Returns the custom resource definitions to install, as JSON. The CEL rules of runs are in the [`admission`](fn@admission) policy instead.
-pub fn crds() -> Vec<serde_json::Value> {
-    let mut crds = crds_with_rules();
-    admission::remove_rules(&mut crds[0]);
-    crds
-}
-
-/// Returns the custom resource definitions with all rules, for a validation without a cluster. That of runs is the first.
+/// Returns the custom resource definitions with all their rules, as JSON. That of runs is the first.
 ///
 /// The API server warns about number formats that it doesn't know, such as `uint32`, so they are removed.
-pub fn crds_with_rules() -> Vec<serde_json::Value> {
+pub fn crds() -> Vec<serde_json::Value> {
     use kube::CustomResourceExt;
     [SoakRun::crd(), FailureInjection::crd(), SoakSchedule::crd(), SoakTemplate::crd()]
         .into_iter()

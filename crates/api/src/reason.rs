@@ -38,7 +38,6 @@ macro_rules! reasons {
             }
 
             /// Returns what a user can do, in Markdown. Links start from `docs/reference`.
-            #[expect(clippy::match_same_arms, reason = "several reasons have the same fix")]
             pub const fn fix(&self) -> Option<&'static str> {
                 match self {
                     $($(Self::$variant => Some($fix),)?)+

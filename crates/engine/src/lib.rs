@@ -4,8 +4,10 @@
 //! the [`Effect`]s to perform after that status is stored, and the time of the next decision. This crate does no I/O, reads no
 //! clock and uses no random numbers, so tests can set the time and every observation.
 //!
-//! Start reading in [`run`], which advances through sections. A [`section`] advances through phases ([`phase`]), and a phase
-//! through attempts of steps ([`step`]).
+//! Start reading in [`run`], which advances through sections. A section advances through phases, and a phase through attempts of
+//! steps.
+//!
+//! This crate may use `soak-plan`, `soak-expr`, `soak-analysis` and `soak-api`.
 
 pub mod injection;
 pub mod monitor;
@@ -22,9 +24,7 @@ mod tests;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use soak_api::{
-    Condition, ConditionStatus, Reason, RunState, SoakRun,
-    status::{condition, run::CheckpointError},
-    text,
+    Condition, ConditionStatus, Reason, RunState, SoakRun, checkpoint::CheckpointError, status::condition, text,
 };
 use soak_plan::{
     Effect, ObjectEvent, ObjectEventType, Observations, Plan, PlanError, Validation,

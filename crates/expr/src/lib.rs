@@ -6,6 +6,8 @@
 //!
 //! This module does no I/O, reads no clock and draws no random numbers. Expressions have limits for their length ([`MAX_SOURCE_BYTES`]),
 //! nesting ([`MAX_DEPTH`], [`MAX_LOOPS`]), work ([`MAX_COST`]), memory ([`MAX_ALLOCATED_BYTES`]) and result ([`MAX_OUTPUT_BYTES`]).
+//!
+//! This crate may use `soak-api`. It does no I/O, and reads the clock only to end an evaluation that takes too long.
 
 pub mod blocking;
 mod checks;

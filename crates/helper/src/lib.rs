@@ -4,6 +4,8 @@
 //! These programs are part of the operator's binary, so that one image is enough. The node helper does not use the Kubernetes API: its
 //! arguments name a container, an action and a deadline. The helper reverts its fault even if the operator is down, and succeeds only after
 //! it has confirmed this. If a helper is killed, another one reverts the fault ([`HelperMode::Undo`]) without any state of the first.
+//!
+//! This crate may use `soak-load` and `soak-api`, but no client of a cluster.
 
 mod action;
 pub mod artifacts;

@@ -11,7 +11,7 @@ use kube::{
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::commands::{arguments::ClusterOptions, warn};
+use crate::{commands::arguments::ClusterOptions, output::print::warn};
 use soak_api::{
     FailureInjection, ObjectStore, RunState, SoakRun, SoakSchedule,
     names::label,
@@ -28,8 +28,8 @@ use soak_net::{
 };
 use soak_plan::run;
 use soak_store::{
-    ConfigMapStore, ImmutableConfigMap, ObjectStoreClient, RecordPart, RecordStore, StoreError, StoreSettings,
-    StoredRecord, TenantClient,
+    ConfigMapStore, ImmutableConfigMap, ObjectStoreClient, RecordPart, StoreError, StoreSettings, StoredRecord,
+    TenantClient,
 };
 
 /// Maximum duration of a request to an object store.

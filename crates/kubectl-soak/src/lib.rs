@@ -1,7 +1,10 @@
 //! The kubectl plugin `kubectl soak` and the reports on runs.
+//!
+//! This crate may use `soak-plan`, `soak-store` and `soak-net`, but neither the engine nor the actions.
 
 mod cluster;
 pub mod commands;
+mod error;
 mod input;
 mod output;
 pub mod report;

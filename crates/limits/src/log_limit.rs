@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 const INTERVAL: Duration = Duration::from_mins(1);
 
 /// Limit for one kind of log line.
+#[derive(Default)]
 pub struct LogLimit(Mutex<State>);
 
 struct State {

@@ -3,6 +3,8 @@
 //! A worker reads its [`Config`], runs one generator, and prints a [`Tick`](soak_analysis::load::Tick) each second. The generators are the
 //! built-in one in `http`, and k6 and Locust in `script`. All of them report to the same `Recorder`, so their results have one format.
 //! Everything runs on one thread.
+//!
+//! This crate may use `soak-analysis`, but no client of a cluster.
 
 pub mod config;
 

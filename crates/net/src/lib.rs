@@ -1,6 +1,6 @@
-//! Connections to clusters, HTTP servers and record stores, and the clock.
+//! Connections to clusters and HTTP servers.
 //!
-//! This crate does not depend on steps and faults. Start reading in [`cluster`].
+//! This crate may use `soak-limits` and `soak-api`. It knows no steps and no faults. Start reading in [`cluster`].
 
 pub mod cluster;
 pub mod request;

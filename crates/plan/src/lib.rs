@@ -1,7 +1,9 @@
-//! Parsed specs, expressions, and the types in which the engine and the controllers exchange observations and effects.
+//! Parsed specs, and the types in which the engine and the controllers exchange observations and effects.
 //!
 //! A spec is parsed once ([`Plan::parse`]). Afterwards, only the cluster can make it fail. Like the engine, this crate does no I/O
 //! and reads no clock.
+//!
+//! This crate may use `soak-expr`, `soak-analysis` and `soak-api`.
 
 pub mod injection;
 pub mod monitor;

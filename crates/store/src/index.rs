@@ -172,7 +172,7 @@ mod tests {
     use object_store::memory::InMemory;
 
     use super::*;
-    use crate::{ConfigMapRecord, RecordStore};
+    use crate::ConfigMapRecord;
     use soak_api::Duration;
     use soak_api::records::samples;
 

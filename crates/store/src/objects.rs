@@ -1,5 +1,7 @@
 //! Files and records of runs in an object store.
 
+mod error;
+
 use std::{collections::BTreeSet, fmt, io, sync::Arc, time::Duration};
 
 use futures::{
@@ -15,22 +17,21 @@ use object_store::{
     list::{PaginatedListOptions, PaginatedListStore},
     path::Path,
 };
-use regex::Regex;
 use serde_json::Value;
 use tokio::io::AsyncWriteExt;
 
 use super::{
     configmap::{ConfigMapRecord, RecordPart},
     kube_error::StoreError,
-    records::RecordStore,
     store::{Stored, StoredRecord},
 };
 use soak_api::{
     limits,
     records::{ArtifactsRecord, CycleRecord, RunRef, digest},
-    text::cut,
 };
 use soak_limits::memory;
+
+pub(super) use error::store_error;
 
 /// Maximum size of a file that is read, in bytes. Records have at most 512 KiB.
 const MAX_FILE: u64 = 1 << 20;
@@ -47,8 +48,6 @@ const PART_SIZE: usize = 5 << 20;
 const TIMEOUT: Duration = Duration::from_secs(40);
 /// Maximum number of files that are read at the same time.
 const MAX_CONCURRENT_READS: usize = 3;
-/// Length to which an error message is truncated before it is normalized, in bytes.
-const MAX_MESSAGE: usize = 4_096;
 /// Name of the index, which is written after all other files.
 pub(super) const INDEX_FILE: &str = "index.json";
 
@@ -285,7 +284,8 @@ impl ObjectStoreClient {
         with_timeout(read).await.map_err(|error| store_error(&self.error_context("list", directory), &error))
     }
 
-    async fn create_record(&self, record: &ConfigMapRecord) -> Result<Stored, StoreError> {
+    /// Stores a record and verifies the stored content. If the record already exists, it is kept as it is.
+    pub async fn put(&self, record: &ConfigMapRecord) -> Result<Stored, StoreError> {
         let path = self.file_path(&record.run, &record_file_name(record.part));
         let action = self.error_context("store", &path);
         let expected_digest = record.text().digest();
@@ -317,13 +317,6 @@ impl ObjectStoreClient {
         Ok(Stored { adopted: stored_digest != expected_digest, digest: stored_digest, uid: String::new() })
     }
 
-    async fn delete_records(&self, run: &RunRef, cycles: &[u32]) -> Result<(), StoreError> {
-        for cycle in cycles {
-            self.delete_file(&self.file_path(run, &record_file_name(RecordPart::Cycle(*cycle)))).await?;
-        }
-        Ok(())
-    }
-
     /// Deletes a file if it exists.
     pub(super) async fn delete_file(&self, path: &Path) -> Result<(), StoreError> {
         match with_timeout(self.store.delete(path)).await {
@@ -332,7 +325,8 @@ impl ObjectStoreClient {
         }
     }
 
-    async fn read_records(&self, run: &RunRef) -> Result<Vec<StoredRecord>, StoreError> {
+    /// Returns all records of a run, ordered by attempt, setup, cycles, cleanup and summary.
+    pub async fn read(&self, run: &RunRef) -> Result<Vec<StoredRecord>, StoreError> {
         let files = self.list_files(&self.run_directory(run)).await?;
         let parts = files.into_iter().filter_map(|file| {
             let (attempt, part) = self.parse_path(run, &file.location)?;
@@ -403,20 +397,6 @@ impl ObjectStoreClient {
     }
 }
 
-impl RecordStore for ObjectStoreClient {
-    fn put<'a>(&'a self, record: &'a ConfigMapRecord) -> BoxFuture<'a, Result<Stored, StoreError>> {
-        self.create_record(record).boxed()
-    }
-
-    fn delete<'a>(&'a self, run: &'a RunRef, cycles: &'a [u32]) -> BoxFuture<'a, Result<(), StoreError>> {
-        self.delete_records(run, cycles).boxed()
-    }
-
-    fn read<'a>(&'a self, run: &'a RunRef) -> BoxFuture<'a, Result<Vec<StoredRecord>, StoreError>> {
-        self.read_records(run).boxed()
-    }
-}
-
 /// Reads the items in order. At most [`MAX_CONCURRENT_READS`] results are in memory at the same time.
 pub(super) fn read_each<'a, I: Send + 'a, T: Send + 'a>(
     items: Vec<I>,
@@ -465,47 +445,9 @@ fn is_record_of(text: &str, run: &RunRef, part: RecordPart) -> bool {
     }
 }
 
-/// Converts an error and adds a solution. The message is the same for each attempt and contains no secrets from URLs.
-pub(super) fn store_error(context: &str, error: &Error) -> StoreError {
-    let message = normalize_message(&cut(&error.to_string(), MAX_MESSAGE));
-    match error {
-        Error::Unauthenticated { .. } => {
-            StoreError::Permanent(format!("{context}: {message}; check the credentials in the Secret"))
-        }
-        Error::PermissionDenied { .. } => StoreError::Permanent(format!(
-            "{context}: {message}; check the credentials in the Secret and their permissions to get, put, list and delete objects"
-        )),
-        Error::NotFound { .. } => {
-            StoreError::Permanent(format!("{context}: {message}; create the bucket or container"))
-        }
-        Error::InvalidPath { .. } | Error::NotSupported { .. } | Error::UnknownConfigurationKey { .. } => {
-            StoreError::Permanent(format!("{context}: {message}"))
-        }
-        _ => StoreError::Transient(format!("{context}: {message}; trying again")),
-    }
-}
-
-/// Removes durations, numbers of retries and query strings from a message. They differ between attempts or can contain signatures.
-fn normalize_message(message: &str) -> String {
-    let cuts = [
-        (r" in [0-9.]+(ns|µs|ms|s)(, after [0-9]+ retries, max_retries: [0-9]+, retry_timeout: [^ ]+)?", ""),
-        (r"\?[^\s)]*", ""),
-        (
-            r"(?i)<(RequestId|HostId|Resource|AWSAccessKeyId|StringToSign|SignatureProvided|CanonicalRequest)[A-Za-z]*>[^<]*</[A-Za-z]+>",
-            "",
-        ),
-    ];
-    let mut text = message.split_whitespace().collect::<Vec<_>>().join(" ");
-    for (pattern, with) in cuts {
-        if let Ok(pattern) = Regex::new(pattern) {
-            text = pattern.replace_all(&text, with).into_owned();
-        }
-    }
-    cut(&text, 400)
-}
-
 #[cfg(test)]
 mod tests {
+    use super::error::normalize_message;
     use super::*;
     use object_store::memory::InMemory;
     use soak_api::records::samples::{record, run};
@@ -552,8 +494,6 @@ mod tests {
         assert!(objects.put(&first).await.unwrap_err().to_string().contains("other content"));
         objects.upload_record(&run(), &read[0]).await.unwrap();
         assert!(objects.has_record(&run(), part).await.unwrap());
-        objects.delete(&run(), &[record().cycle, 77]).await.unwrap();
-        assert!(!objects.has_record(&run(), part).await.unwrap());
     }
 
     #[tokio::test]

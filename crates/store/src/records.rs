@@ -1,8 +1,7 @@
-//! The interface of record stores, and the default store.
+//! The default store of records.
 
 use std::num::NonZeroUsize;
 
-use futures::{FutureExt, future::BoxFuture};
 use kube::Client;
 use lru::LruCache;
 use parking_lot::Mutex;
@@ -17,18 +16,6 @@ use soak_api::records::RunRef;
 
 /// Maximum number of records whose UID is cached. Other records must be read before they are deleted.
 const MAX_KNOWN_UIDS: NonZeroUsize = NonZeroUsize::new(16_384).expect("not zero");
-
-/// Store of records. All operations can be repeated.
-pub trait RecordStore: Send + Sync {
-    /// Stores a record and verifies the stored content. If the record already exists, it is kept as it is.
-    fn put<'a>(&'a self, record: &'a ConfigMapRecord) -> BoxFuture<'a, Result<Stored, StoreError>>;
-
-    /// Deletes the records of some cycles of a run attempt. Records that no longer exist are ignored.
-    fn delete<'a>(&'a self, run: &'a RunRef, cycles: &'a [u32]) -> BoxFuture<'a, Result<(), StoreError>>;
-
-    /// Returns all records of a run, ordered by attempt, setup, cycles, cleanup and summary.
-    fn read<'a>(&'a self, run: &'a RunRef) -> BoxFuture<'a, Result<Vec<StoredRecord>, StoreError>>;
-}
 
 /// Returns the summary of a run attempt from the object store, or from its ConfigMap if there is no object store.
 pub async fn read_summary(
@@ -55,6 +42,26 @@ impl ConfigMapStore {
     /// Creates a store with the permissions of `client`.
     pub fn new(client: Client) -> Self {
         Self { client, known_uids: Mutex::new(LruCache::new(MAX_KNOWN_UIDS)) }
+    }
+
+    /// Stores a record and verifies the stored content. If the record already exists, it is kept as it is.
+    pub async fn put(&self, record: &ConfigMapRecord) -> Result<Stored, StoreError> {
+        let stored = store::store_record(self.client.clone(), record).await?;
+        self.known_uids.lock().put((record.run.namespace.clone(), record.name()), stored.uid.clone());
+        Ok(stored)
+    }
+
+    /// Deletes the records of some cycles of a run attempt. Records that no longer exist are ignored.
+    pub async fn delete(&self, run: &RunRef, cycles: &[u32]) -> Result<(), StoreError> {
+        for cycle in cycles {
+            self.remove(run, RecordPart::Cycle(*cycle)).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns all records of a run, ordered by attempt, setup, cycles, cleanup and summary.
+    pub async fn read(&self, run: &RunRef) -> Result<Vec<StoredRecord>, StoreError> {
+        store::read_records(self.client.clone(), &run.namespace, &run.uid).await
     }
 
     /// Returns a record, or `None` if it does not exist.
@@ -86,31 +93,5 @@ impl ConfigMapStore {
             return store::delete_by_uid(self.client.clone(), &run.namespace, &name, &uid).await;
         }
         store::delete_records(self.client.clone(), &run.namespace, &run.uid, &[name]).await.map(|_| ())
-    }
-}
-
-impl RecordStore for ConfigMapStore {
-    fn put<'a>(&'a self, record: &'a ConfigMapRecord) -> BoxFuture<'a, Result<Stored, StoreError>> {
-        async move {
-            let namespace = &record.run.namespace;
-            let stored = store::store_record(self.client.clone(), record).await?;
-            self.known_uids.lock().put((namespace.clone(), record.name()), stored.uid.clone());
-            Ok(stored)
-        }
-        .boxed()
-    }
-
-    fn delete<'a>(&'a self, run: &'a RunRef, cycles: &'a [u32]) -> BoxFuture<'a, Result<(), StoreError>> {
-        async move {
-            for cycle in cycles {
-                self.remove(run, RecordPart::Cycle(*cycle)).await?;
-            }
-            Ok(())
-        }
-        .boxed()
-    }
-
-    fn read<'a>(&'a self, run: &'a RunRef) -> BoxFuture<'a, Result<Vec<StoredRecord>, StoreError>> {
-        store::read_records(self.client.clone(), &run.namespace, &run.uid).boxed()
     }
 }

@@ -113,7 +113,6 @@ mod tests {
     use object_store::memory::InMemory;
 
     use super::*;
-    use crate::RecordStore;
     use soak_api::records::CycleRecord;
     use soak_api::records::samples::{record, run};
 

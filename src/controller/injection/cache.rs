@@ -268,7 +268,7 @@ impl InjectionCache {
             remote.last_cluster.clone_from(&cluster);
         }
         let usable = match cluster {
-            Some(cluster) => health.is_reachable.then_some(cluster),
+            Some(cluster) => health.reachable.then_some(cluster),
             None => remote.last_cluster.clone().filter(|last| for_revert && is_expected(last)),
         };
         usable.ok_or_else(|| match has_changed {

@@ -400,7 +400,7 @@ impl RunCache {
                 }
             }
             Some(TaskOutput::Record(section, observation)) => {
-                (inner.results.record_section, inner.results.record) = (section, observation)
+                (inner.results.record_section, inner.results.record) = (section, observation);
             }
             Some(TaskOutput::Summary(observation)) => inner.results.summary = observation,
             Some(TaskOutput::Mutex(observation)) => inner.results.mutex = observation,

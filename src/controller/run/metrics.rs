@@ -9,8 +9,8 @@ use tracing::warn;
 use super::prepare::plans::PlanResult;
 use crate::telemetry::{Metrics, RunView, Timed};
 use soak_api::{
-    Reason, SoakRun,
-    checkpoint::{Outcome, OutputValue, RunState, SectionKind, SectionStatus, StepState},
+    Reason, RunState, SoakRun,
+    checkpoint::{Outcome, OutputValue, SectionKind, SectionStatus, StepState},
     spec::{monitor::Severity, step::InjectStep},
 };
 use soak_plan::run::StepPlan;

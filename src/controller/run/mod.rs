@@ -34,9 +34,8 @@ use prepare::template::{self, ResolveError};
 use serde_json::json;
 use soak_api::{
     Reason, SoakRun,
-    checkpoint::RunPhase,
+    checkpoint::{CheckpointError, RunPhase},
     limits::{MAX_TREE, tree_bytes},
-    status::run::CheckpointError,
 };
 use soak_limits::{
     LIMITS,

@@ -10,8 +10,8 @@ use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::monitors::{MonitorCluster, MonitorContext, Monitors};
 use soak_analysis::{Bucket, Series};
 use soak_api::{
-    Reason, SoakRun,
-    checkpoint::{RunState, SectionStatus},
+    Reason, RunState, SoakRun,
+    checkpoint::SectionStatus,
     records::{AlertRecord, BucketRecord, MonitorRecord, SeriesRecord},
 };
 use soak_engine::monitor::{self, bucket_width, was_firing_during};
@@ -67,7 +67,7 @@ fn monitor_cluster(monitor: &MonitorPlan, status: &RunState, clusters: &RunClust
     let target = monitor::resolve_cluster(monitor, &status.roles).unwrap_or_default();
     let cluster = match clusters.remote_clusters.get(&target) {
         Some((_, health)) if health.reason == Reason::Connecting => Ok(None),
-        Some((_, health)) if !health.is_reachable => Err(format!("cluster {target}: {}", health.message)),
+        Some((_, health)) if !health.reachable => Err(format!("cluster {target}: {}", health.message)),
         _ => clusters.get(&target).map(|cluster| Some(cluster.clone())).map_err(|failure| failure.message),
     };
     MonitorCluster { name: target, connection: cluster }

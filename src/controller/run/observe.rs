@@ -11,7 +11,7 @@ use super::{
 };
 use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::steps::{self, RunIdentity, StepContext};
-use soak_api::{Reason, SoakRun, checkpoint::RunState, names::FINALIZER};
+use soak_api::{Reason, RunState, SoakRun, names::FINALIZER};
 use soak_expr::Scope;
 use soak_limits::clock;
 use soak_net::cluster::{OPERATOR_CLUSTER, connections::RunClusters};
@@ -95,13 +95,6 @@ fn observe_clusters(
                 ..ClusterObservation::default()
             },
             Some((cluster, health)) => ClusterObservation {
-                reachable: health.is_reachable,
-                reason: health.reason.clone(),
-                message: health.message.clone(),
-                version: health.version.clone(),
-                latency_milliseconds: health.latency_milliseconds,
-                checked_at: health.checked_at,
-                outages: health.outages.clone(),
                 cluster_id: cluster.as_ref().map_or_else(String::new, |cluster| cluster.identity.to_string()),
                 secret: target.secret_ref.as_ref().map_or_else(String::new, |it| format!("{}/{}", it.name, it.key)),
                 pods_unknown: target.runs_pods
@@ -113,6 +106,7 @@ fn observe_clusters(
                         }
                         None => true,
                     },
+                ..health.clone()
             },
         };
         (target.name.clone(), observation)

@@ -20,8 +20,8 @@ use super::{
     cache::{RunCache, Task, TaskOutput, TaskResult, UNKNOWN_CHECK_DELAY, ValidationKey},
     mutex, notifications,
     observe::step_context,
-    prepare::plans::PlanResult,
-    results::{records, redaction},
+    prepare::{plans::PlanResult, validation},
+    results::{records, redaction, summary},
 };
 use crate::controller::{
     driver::machine::is_recent,
@@ -175,7 +175,7 @@ async fn run_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, effect:
         Effect::Validate => {
             let attempt = run.status.as_ref().map_or(0, |status| status.attempt);
             let key = ValidationKey { attempt, digest: plan.digest.clone() };
-            TaskResult::Reported(TaskOutput::Validation(key, records::validate(task_ctx).await))
+            TaskResult::Reported(TaskOutput::Validation(key, validation::validate(task_ctx).await))
         }
         Effect::StartStep(key) | Effect::ObserveStep(key) => run_step_task(task_ctx, cache, task, key).await,
         Effect::StopStep(key) => {
@@ -199,7 +199,7 @@ async fn run_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, effect:
         Effect::StoreRecordInConfigMap => records::store_record_in_config_map(task_ctx).await,
         Effect::UploadRecords(waiting) => records::forward_records(task_ctx, &waiting).await,
         Effect::DeleteRecords(cycles) => records::prune_records(task_ctx, &cycles).await,
-        Effect::StoreSummary => records::store_summary(task_ctx).await,
+        Effect::StoreSummary => summary::store_summary(task_ctx).await,
         Effect::Notify(notification) => notifications::send(ctx, run, Some(plan), &notification).await,
         other => run_task_without_plan(ctx, cache, run, other).await,
     }
@@ -286,27 +286,17 @@ fn is_intent_valid(task_ctx: &TaskContext, key: &StepKey) -> bool {
 async fn run_task_without_plan(ctx: &RunContext, cache: &RunCache, run: &SoakRun, effect: Effect) -> TaskResult {
     let clusters = cache.connections.clusters(&ctx.controller.clusters);
     match effect {
-        Effect::StopPod { name, uid, cluster: cluster_name } => {
-            let stopped = match clusters.get(&cluster_name) {
-                Ok(cluster) => steps::stop_pod(cluster, &run_identity(run), &name, &uid).await,
+        Effect::StopPod { ref name, ref uid, ref cluster } | Effect::DeletePod { ref name, ref uid, ref cluster } => {
+            let (identity, stops) = (run_identity(run), matches!(effect, Effect::StopPod { .. }));
+            let result = match clusters.get(cluster) {
+                Ok(cluster) if stops => steps::stop_pod(cluster, &identity, name, uid).await,
+                Ok(cluster) => steps::delete_pod(cluster, &identity, name, uid).await,
                 Err(failure) => Err(failure),
             };
-            if let Err(failure) = stopped {
-                warn!(pod = name, %failure, "failed to stop a pod");
+            if let Err(failure) = result {
+                warn!(pod = name, %failure, "failed to stop or delete a pod");
             }
-            // The engine repeats the request until the watch reports the new deadline.
-            TaskResult::Retry
-        }
-        Effect::DeletePod { name, uid, cluster: cluster_name } => {
-            let deleted = match clusters.get(&cluster_name) {
-                Ok(cluster) => steps::delete_pod(cluster, &run_identity(run), &name, &uid).await,
-                Err(failure) => Err(failure),
-            };
-            if let Err(failure) = deleted {
-                warn!(pod = name, %failure, "failed to delete a pod");
-            }
-            // The engine requests the deletion again until the watch reports it. The backoff limits the number of
-            // requests.
+            // The engine repeats the request until the watch reports its result. The backoff limits the number of requests.
             TaskResult::Retry
         }
         Effect::DeleteObject(object) => match clusters.get_by_identity(&object.cluster, &object.cluster_id) {

@@ -12,12 +12,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Cached, Received, Watched, content::MAX_SHORT_CONTENT, metadata::ReadMetadata, raw_json::RawJson};
-use soak_api::{
-    SoakRun, SoakSchedule,
-    checkpoint::{RunPhase, RunState},
-    limits,
-    spec::soakschedule::History,
-};
+use soak_api::{RunState, SoakRun, SoakSchedule, checkpoint::RunPhase, limits, spec::soakschedule::History};
 use soak_engine::schedule::RunObservation;
 use soak_plan::run::template;
 

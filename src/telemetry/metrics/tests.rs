@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use soak_api::checkpoint::{RunPhase, RunState};
+use soak_api::{RunState, checkpoint::RunPhase};
 
 /// Line of the text format.
 #[derive(Debug)]

@@ -10,11 +10,7 @@ use crate::support::{
     bucket::{Bucket, SECRET},
     is_condition,
 };
-use soak_api::{
-    ConditionStatus, SoakRun,
-    checkpoint::{RunPhase, RunState},
-    names::condition_type::RECORDS_STORED,
-};
+use soak_api::{ConditionStatus, RunState, SoakRun, checkpoint::RunPhase, names::condition_type::RECORDS_STORED};
 
 fn spec(bucket: &Bucket, cycles: u32) -> Value {
     let mut store = bucket.spec();

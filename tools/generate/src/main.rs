@@ -6,14 +6,14 @@ mod reference;
 use serde_json::{Value, json};
 
 fn main() {
-    let crds = soak_api::crds();
+    let crds = soak_manifests::crds();
     for page in reference::pages(&crds) {
         print_file(&format!("docs/reference/{}", page.name), &page.text.into());
     }
     for crd in crds {
         print_file(&format!("crds/{}.yaml", crd["metadata"]["name"].as_str().unwrap_or_default()), &crd);
     }
-    for (part, object) in ["policy", "policybinding"].iter().zip(soak_api::admission()) {
+    for (part, object) in ["policy", "policybinding"].iter().zip(soak_manifests::admission()) {
         let name = object["metadata"]["name"].as_str().unwrap_or_default();
         print_file(&format!("crds/{name}-{part}.yaml"), &object);
     }

@@ -2,6 +2,8 @@
 //!
 //! A kind of fault ([`FaultKind`]) plans journal entries and changes nothing. [`inject`] and [`revert`] need only these entries, so a fault
 //! can be reverted without its spec. Both are idempotent, read the current state first, and change only the object with the recorded UID.
+//!
+//! This folder may use `soak-net`, `soak-helper` and the plans of injections.
 
 mod context;
 mod gitops;

@@ -3,6 +3,8 @@
 //!
 //! Monitors act as the run's service account. If an evaluation fails, times out or panics, the monitor reports an error, which is an
 //! alert. The run continues.
+//!
+//! This folder may use `soak-net` and the plans of monitors. It changes nothing in a cluster.
 
 mod fetch;
 mod permissions;

@@ -25,10 +25,7 @@ use soak_net::cluster::{
     access::Permission,
     error::{ApiFailure, Class},
 };
-use soak_plan::{
-    StepKey,
-    protocol::observations::{StepObservation, StepResult},
-};
+use soak_plan::{StepKey, StepObservation, StepResult};
 
 /// Returns a client for the object in a manifest, and the manifest with its expressions evaluated.
 pub(super) async fn prepare(

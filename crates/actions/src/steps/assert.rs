@@ -5,7 +5,7 @@ use super::{
     context::{StartedStep, StepContext},
 };
 use soak_api::spec::step::AssertStep;
-use soak_plan::protocol::observations::StepObservation;
+use soak_plan::StepObservation;
 
 impl StepKind for AssertStep {
     async fn begin(&self, _ctx: &StepContext<'_>) -> StartedStep {

@@ -26,7 +26,7 @@ use soak_net::{
     request::Networks,
 };
 use soak_plan::{
-    protocol::observations::{StepKey, StepObservation, StepResult},
+    StepKey, StepObservation, StepResult,
     run::{StepPlan, names::attempt_name},
 };
 

@@ -23,7 +23,7 @@ use soak_net::cluster::{
     pod_summary::convert_time,
     watches::Lease,
 };
-use soak_plan::protocol::observations::{StepObservation, StepResult};
+use soak_plan::{StepObservation, StepResult};
 
 /// Time after the start of an attempt in which the first request is sent. A later request is a repetition after a restart.
 const FIRST_REQUEST_WINDOW: TimeDelta = TimeDelta::seconds(10);

@@ -21,10 +21,7 @@ use soak_net::{
     cluster::access::Permission,
     request::{Request, RequestFailure, ServiceRequest, send},
 };
-use soak_plan::{
-    protocol::observations::{StepObservation, StepResult},
-    run::StepPlan,
-};
+use soak_plan::{StepObservation, StepResult, run::StepPlan};
 
 const DEFAULT_EXPECTATION: &str = "response.status < 400";
 

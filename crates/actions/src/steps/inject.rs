@@ -22,11 +22,7 @@ use soak_api::{
     status::injection::InjectionPhase,
 };
 use soak_net::cluster::{access::Permission, error::ApiFailure};
-use soak_plan::{
-    injection::InjectionPlan,
-    protocol::observations::{StepObservation, StepResult},
-    run::classify::is_outage,
-};
+use soak_plan::{StepObservation, StepResult, injection::InjectionPlan, run::classify::is_outage};
 
 /// Number of seeds. JSON represents smaller integers exactly.
 const MAX_SEED: usize = 1 << 53;

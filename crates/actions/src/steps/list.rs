@@ -19,7 +19,7 @@ use soak_api::{
     text,
 };
 use soak_net::cluster::{access::Permission, error::classify, kinds::group_version_kind, pages::Pages};
-use soak_plan::protocol::observations::StepResult;
+use soak_plan::StepResult;
 
 /// Maximum number of terminating objects that a `list` step can match.
 const MAX_TERMINATING: usize = 256;

@@ -3,6 +3,8 @@
 //! [`begin`] starts an attempt once, after the engine has stored the intent. [`observe`] then returns its state from the caches of watches,
 //! without requests. After a restart, [`resume`] restores these watches. Only [`confirm_absent`] can tell that an attempt left nothing in
 //! the cluster, because it asks the API server.
+//!
+//! This folder may use `soak-net` and the plans of steps. It decides nothing about a run.
 
 #![expect(
     clippy::result_large_err,
@@ -36,7 +38,7 @@ use chrono::{DateTime, Utc};
 use preflight::{dry_run::DryRunError, permissions::ObjectAccess};
 use soak_api::{each_kind, spec::step::ResourceRef};
 use soak_net::cluster::{access::Permission, error::ApiFailure};
-use soak_plan::protocol::observations::StepObservation;
+use soak_plan::StepObservation;
 
 pub use context::{RunIdentity, StartedStep, StepContext, StepHandle, StepSettings};
 pub use load::{Assignment, Supervisor, WorkerHandle, worker_manifest};

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::context::StepContext;
 use soak_api::{Reason, checkpoint::OutputValue};
 use soak_expr::Scope;
-use soak_plan::protocol::observations::StepResult;
+use soak_plan::StepResult;
 
 /// Maximum number of outputs per step.
 pub const MAX_OUTPUTS: usize = 16;

@@ -20,7 +20,7 @@ use soak_api::{
     spec::step::{PatchStep, PatchType, ResourceRef, StartBehavior},
 };
 use soak_net::cluster::{access::Permission, error::Class};
-use soak_plan::protocol::observations::StepResult;
+use soak_plan::StepResult;
 
 /// Returns a client for the object, and the patch with its expressions evaluated.
 pub(super) async fn prepare(ctx: &StepContext<'_>, step: &PatchStep) -> Result<(ObjectClient, Value), ObjectError> {

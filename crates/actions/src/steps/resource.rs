@@ -30,7 +30,7 @@ use soak_net::cluster::{
     error::{ApiFailure, Class},
     kinds::uid,
 };
-use soak_plan::protocol::observations::{StepObservation, StepResult};
+use soak_plan::{StepObservation, StepResult};
 
 /// Number and interval of the checks for the deletion of an earlier attempt's object. The total time is short, because the engine
 /// treats a long wait as an outage. If the object still exists, the engine starts another attempt.

@@ -16,7 +16,7 @@ use soak_api::{
 };
 use soak_limits::clock;
 use soak_net::cluster::{access::Permission, error::Class};
-use soak_plan::protocol::observations::{StepObservation, StepResult};
+use soak_plan::{StepObservation, StepResult};
 
 /// Evaluates the number of replicas, which can be a number or a string.
 fn render_replicas(ctx: &StepContext<'_>, step: &ScaleStep) -> Result<i64, StepResult> {

@@ -5,7 +5,7 @@ use super::{
     context::{StartedStep, StepContext},
 };
 use soak_api::spec::step::SleepStep;
-use soak_plan::protocol::observations::StepObservation;
+use soak_plan::StepObservation;
 
 impl StepKind for SleepStep {
     async fn begin(&self, _ctx: &StepContext<'_>) -> StartedStep {

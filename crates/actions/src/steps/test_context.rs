@@ -11,7 +11,7 @@ use soak_api::{SoakRunSpec, checkpoint::SectionKind};
 use soak_expr::Scope;
 use soak_limits::clock;
 use soak_net::cluster::Cluster;
-use soak_plan::{StepKey, run::Plan};
+use soak_plan::{Plan, StepKey};
 
 /// Calls `act` with the context of a step. `serve` returns the response for a method and a path, or `None` if there is no response.
 pub(super) async fn with_step<T>(

@@ -14,7 +14,7 @@ use soak_api::{
 };
 use soak_limits::clock;
 use soak_net::cluster::{access::Permission, error::Class};
-use soak_plan::protocol::observations::{CATCH_UP_TIME, StepObservation, StepResult};
+use soak_plan::{StepObservation, StepResult, protocol::observations::CATCH_UP_TIME};
 
 /// Result of a failed request. The controller repeats the request.
 const TRY_AGAIN: StartedStep = StartedStep::without_handle(StepObservation::Unknown);

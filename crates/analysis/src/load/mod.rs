@@ -1,5 +1,7 @@
 //! Results of loads. Workers print them as [`Tick`]s, and the engine adds them up. Each type can be merged, so the totals don't depend on
 //! the number of workers or on the order of their ticks.
+//!
+//! This folder may use the rest of the crate.
 
 #![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
 

@@ -1,6 +1,6 @@
 //! State of clusters and mutexes.
 
-use crate::Reason;
+use crate::{Reason, outages::Outages};
 use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -57,6 +57,31 @@ pub struct MutexStatus {
     pub acquired_at: Option<DateTime<Utc>>,
     /// Name of the run that holds the mutex, while this run waits for it.
     pub holder: Option<String>,
+}
+
+/// Observed state of a cluster. Its connection sets the fields up to `outages`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClusterObservation {
+    /// Whether the API server responds and accepts the credentials.
+    pub reachable: bool,
+    /// Machine-readable reason.
+    pub reason: Reason,
+    /// Human-readable cause.
+    pub message: String,
+    /// Version of the API server, if it is known.
+    pub version: Option<String>,
+    /// Latency of the last response.
+    pub latency_milliseconds: Option<i64>,
+    /// Time at which the latest check gave this result. Unset for the operator's cluster.
+    pub checked_at: Option<DateTime<Utc>>,
+    /// Periods in which the API server didn't answer. Empty for the operator's cluster.
+    pub outages: Outages,
+    /// ID of the cluster. Empty if it is unknown.
+    pub cluster_id: String,
+    /// Secret and key of the kubeconfig, such as `hub-a/kubeconfig`. Empty for the operator's cluster.
+    pub secret: String,
+    /// Whether the run may have pods on the cluster that are not listed yet.
+    pub pods_unknown: bool,
 }
 
 #[cfg(test)]

@@ -1,7 +1,9 @@
-//! Status of a `SoakRun`. It contains all data that the engine needs to continue a run after a crash.
+//! State of a `SoakRun`. It contains all data that the engine needs to continue a run after a crash.
 //!
 //! The size is limited. The status contains the steps of one section (up to [`MAX_STEPS`]), ten recent cycles, [`MAX_METRICS`]
 //! distributions and [`MAX_TRACKED_OBJECTS`] tracked objects. The engine shortens long strings.
+//!
+//! This folder may use the specs and the records. Users read none of its fields directly.
 
 use std::collections::BTreeMap;
 
@@ -14,14 +16,16 @@ use crate::{Reason, records::SuccessRate, spec::step::DeleteAfter, status::condi
 
 mod check;
 mod cluster;
+pub(crate) mod encoding;
 mod load;
 mod monitor;
 mod notification;
+mod results;
 mod section;
 
-use crate::status::run::CheckpointError;
 pub use check::{BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, Origin, ProvisionalSamples};
-pub use cluster::{ClusterStatus, MutexStatus, is_same_cluster};
+pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
+pub use encoding::CheckpointError;
 pub use load::{Activation, FaultWindow, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, Slot, Worker};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};
@@ -29,6 +33,8 @@ pub use section::{
     FailedPods, Failure, FailureClass, OutputValue, PhaseStatus, PreviousAttempt, SectionKind, SectionStatus,
     StepFault, StepKey, StepState, StepStatus,
 };
+
+pub use results::{CycleCounts, CycleSummary, Metric, PendingRecord, RecordRef, StoredRecords};
 
 /// Maximum number of steps in a spec, including the members of parallel groups.
 pub const MAX_STEPS: usize = 256;
@@ -188,63 +194,6 @@ impl TrackedObject {
     }
 }
 
-/// Number of cycles by outcome.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct CycleCounts {
-    /// Number of finished cycles. A cycle counts after its record is stored.
-    pub completed: u32,
-    /// Number of successful cycles.
-    pub succeeded: u32,
-    /// Number of failed cycles.
-    pub failed: u32,
-    /// Number of cycles that were stopped before they had a result.
-    pub inconclusive: u32,
-    /// Number of failed cycles since the last successful one.
-    pub consecutive_failures: u32,
-    /// Number of failed cycles whose failure was transient.
-    #[serde(default)]
-    pub transient_failures: u32,
-    /// Number of failed cycles whose failure occurred during an injected fault or the recovery from it.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub failures_during_faults: u32,
-}
-
-/// Summary of a finished cycle.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct CycleSummary {
-    /// Number of the cycle.
-    pub number: u32,
-    /// Outcome of the cycle: `Succeeded`, `Failed` or `Inconclusive`.
-    pub outcome: Outcome,
-    /// Reason and message of the failure, as `REASON: MESSAGE`. Empty if the cycle succeeded.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub reason: String,
-    /// Time at which the cycle started.
-    pub started_at: DateTime<Utc>,
-    /// Duration of the cycle in milliseconds.
-    pub duration_milliseconds: i64,
-    /// Digest of the record.
-    pub digest: String,
-}
-
-impl CycleSummary {
-    /// Returns the reason and the message of the failure, which released formats store in one string.
-    pub fn failure(&self) -> Option<(Reason, &str)> {
-        self.reason.split_once(": ").map(|(reason, message)| (reason.into(), message))
-    }
-}
-
-/// Distribution of a duration in seconds, or of a numeric output, over all cycles.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Metric {
-    /// Name of the metric: `cycle`, `phases.NAME` or `steps.NAME.outputs.OUTPUT`.
-    pub name: String,
-    /// Sketch of the distribution, encoded as a string.
-    pub sketch: String,
-}
-
 /// Suspension of a run after a failed cycle, whose objects stay for inspection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -270,70 +219,28 @@ pub struct Termination {
     pub at: DateTime<Utc>,
 }
 
-/// Identifies the record of a section within a run attempt.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-pub struct RecordRef {
-    /// Kind of the section: `Setup`, `Cycle` or `Cleanup`.
-    pub section: SectionKind,
-    /// Number of the cycle. Zero for the setup and the cleanup.
-    pub cycle: u32,
-}
-
-/// Record in a ConfigMap that is not in the object store yet.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct PendingRecord {
-    /// Section and cycle of the record.
-    #[serde(flatten)]
-    pub record: RecordRef,
-    /// Digest of the record. Tenants can replace the ConfigMap, but not the status.
-    pub digest: String,
-}
-
-/// Stored records of a run attempt.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct StoredRecords {
-    /// Numbers of the successful cycles whose records are stored, oldest first.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub succeeded: Vec<u32>,
-    /// Numbers of the other cycles whose records are stored, oldest first.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub failed: Vec<u32>,
-    /// Digest of the summary. Unset until it is stored.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub summary: Option<String>,
-    /// Records in ConfigMaps that are not in the object store yet, oldest first.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub pending_upload: Vec<PendingRecord>,
-}
-
-/// Complete state of a run. `status/stored.rs` defines how it is stored.
+/// Complete state of a run. `status/run.rs` defines how it is stored.
 #[serde_with::skip_serializing_none]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(remote = "Self", rename_all = "camelCase")]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, educe::Educe)]
+#[educe(Default)]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub struct RunState {
     /// Generation of the spec that the status describes, or -1 if the run was not reconciled yet.
-    #[serde(default = "unobserved")]
+    #[educe(Default = unobserved())]
     pub observed_generation: i64,
     /// Phase of the run.
-    #[serde(default)]
     pub phase: RunPhase,
     /// Machine-readable reason for the phase, in CamelCase.
-    #[serde(default)]
     pub reason: Reason,
     /// Current activity, or why the run has ended.
-    #[serde(default)]
     pub message: String,
     /// Conditions `Succeeded`, `Completed`, `Reconciling`, `Stalled`, `Alerting` and `RecordsStored`.
-    #[serde(default)]
     pub conditions: Vec<Condition>,
     /// Number of the run attempt, starting at 1. Each rerun increases it.
-    #[serde(default)]
     pub attempt: u32,
     /// Value of `spec.rerunToken` when the run attempt started.
     pub rerun_token: Option<String>,
     /// Digest of all fields of the spec that must not change during the run attempt.
-    #[serde(default)]
     pub spec_digest: String,
     /// Time at which the run attempt started.
     pub started_at: Option<DateTime<Utc>>,
@@ -344,46 +251,40 @@ pub struct RunState {
     /// Time since which the run is suspended.
     pub suspended_at: Option<DateTime<Utc>>,
     /// Total duration of earlier suspensions in milliseconds.
-    #[serde(default)]
     pub suspended_milliseconds: i64,
     /// Set after a failed cycle, until its objects are deleted.
     pub hold: Option<Hold>,
     /// Whether the API server has accepted the spec.
-    #[serde(default)]
     pub validated: bool,
     /// Whether the setup has succeeded, or the run has none.
-    #[serde(default)]
     pub setup_completed: bool,
     /// Steps of the finished setup, which the expressions of later sections can read.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub setup_steps: Vec<StepStatus>,
     /// Number of cycles by outcome.
-    #[serde(default)]
     pub cycles: CycleCounts,
     /// Start of the first cycle, while all cycles have failed with the same infrastructure error.
     pub failing_since: Option<DateTime<Utc>>,
     /// Number of cycles that failed with an infrastructure error.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_zero")]
     pub infrastructure_failures: u32,
     /// Number of completed cycles and of all cycles, such as `12/20`.
-    #[serde(default)]
     pub progress: String,
     /// Current cycle, phase and step, such as `13 activation/restore`.
-    #[serde(default)]
     pub current_step: String,
     /// Share of successful cycles with its confidence interval, such as `0.950 (0.764-0.991)`.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub success_rate: String,
     /// Figures of `success_rate`.
     pub success: Option<SuccessRate>,
     /// Current cluster of each role.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub roles: BTreeMap<String, String>,
     /// Number of times that the roles have swapped.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_zero")]
     pub role_swaps: u32,
     /// State of each cluster.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub clusters: Vec<ClusterStatus>,
     /// Mutex of the run. Set when the run first requests it.
     pub mutex: Option<MutexStatus>,
@@ -396,46 +297,43 @@ pub struct RunState {
     /// Failure of the cleanup.
     pub cleanup_failure: Option<Failure>,
     /// Names of the injections whose faults remain.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unreverted_injections: Vec<String>,
     /// Number of cycles that have tested each fault, by `PHASE/STEP`. A fault appears after its step has started for the first time.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tested_faults: BTreeMap<String, u32>,
     /// Number of cycles in which a step had the reason `NoOverlap`.
-    #[serde(default)]
     pub cycles_without_overlap: u32,
     /// Whether the cleanup has finished, or the run has none.
-    #[serde(default)]
     pub cleanup_completed: bool,
     /// Objects that the operator deletes when their scope ends.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tracked_objects: Vec<TrackedObject>,
     /// Last ten cycles, oldest first.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub recent_cycles: Vec<CycleSummary>,
     /// Distributions of durations and numeric outputs over all cycles.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub metrics: Vec<Metric>,
     /// State of checks and coverage conditions.
     pub checks: Option<Box<ChecksState>>,
     /// Stored records of the run attempt.
-    #[serde(default)]
     pub records: StoredRecords,
     /// Alerts of monitors.
     pub alerts: Option<Alerts>,
     /// Time at which the last successful cycle finished.
     pub succeeded_at: Option<DateTime<Utc>>,
     /// Numbers and booleans that the last cycle has returned, by `STEP.OUTPUT`. At most [`MAX_LAST_OUTPUTS`].
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub last_outputs: BTreeMap<String, f64>,
     /// Loads that have started.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub loads: Vec<LoadStatus>,
     /// Number of workers that the loads have started.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_zero")]
     pub started_workers: u32,
     /// Notifications that the receiver has not accepted yet.
-    #[serde(default, skip_serializing_if = "NotificationState::is_empty")]
+    #[serde(skip_serializing_if = "NotificationState::is_empty")]
     pub notifications: NotificationState,
     /// Reason why the state could not be restored. The other fields then contain only the readable part of the status.
     #[serde(skip)]
@@ -483,60 +381,5 @@ impl RunState {
     /// Returns the latest results of the checks, followed by those of the coverage conditions.
     pub fn check_results(&self) -> &[CheckResult] {
         self.checks.as_ref().map_or(&[], |checks| &checks.results)
-    }
-}
-
-impl Default for RunState {
-    fn default() -> Self {
-        Self {
-            observed_generation: unobserved(),
-            phase: RunPhase::default(),
-            reason: Reason::None,
-            message: String::new(),
-            conditions: Vec::new(),
-            attempt: 0,
-            rerun_token: None,
-            spec_digest: String::new(),
-            started_at: None,
-            finished_at: None,
-            queued_at: None,
-            suspended_at: None,
-            suspended_milliseconds: 0,
-            hold: None,
-            validated: false,
-            setup_completed: false,
-            setup_steps: Vec::new(),
-            cycles: CycleCounts::default(),
-            failing_since: None,
-            infrastructure_failures: 0,
-            progress: String::new(),
-            current_step: String::new(),
-            success_rate: String::new(),
-            success: None,
-            roles: BTreeMap::new(),
-            role_swaps: 0,
-            clusters: Vec::new(),
-            mutex: None,
-            current_section: None,
-            next_cycle_at: None,
-            termination: None,
-            cleanup_failure: None,
-            unreverted_injections: Vec::new(),
-            tested_faults: BTreeMap::new(),
-            cycles_without_overlap: 0,
-            cleanup_completed: false,
-            tracked_objects: Vec::new(),
-            recent_cycles: Vec::new(),
-            metrics: Vec::new(),
-            checks: None,
-            records: StoredRecords::default(),
-            alerts: None,
-            loads: Vec::new(),
-            succeeded_at: None,
-            last_outputs: BTreeMap::new(),
-            started_workers: 0,
-            notifications: NotificationState::default(),
-            checkpoint_error: None,
-        }
     }
 }

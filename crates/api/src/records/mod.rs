@@ -1,6 +1,8 @@
 //! Records of sections and summaries of run attempts, as JSON with a bounded size.
 //!
 //! Each record names its schema and version in the field `schema`. `docs/schemas` has the JSON Schemas.
+//!
+//! This folder may use the checkpoint, from which records are created.
 
 mod bound;
 mod from_status;

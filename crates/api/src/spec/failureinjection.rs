@@ -15,9 +15,7 @@ use super::{
     selector,
     step::{Header, MAX_EXPRESSION_BYTES, ResourceRef, is_false},
 };
-use crate::Duration;
-
-use crate::status::injection::FailureInjectionStatus;
+use crate::{Duration, status::injection::FailureInjectionStatus};
 
 /// Selector for the objects that a fault affects.
 #[serde_with::skip_serializing_none]

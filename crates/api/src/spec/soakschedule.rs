@@ -165,11 +165,13 @@ pub struct FinishedRun {
 
 /// Status of a schedule.
 #[serde_with::skip_serializing_none]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema, educe::Educe)]
+#[educe(Default)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SoakScheduleStatus {
     /// Generation of the spec that the status describes, or -1 if the schedule was not reconciled yet.
     #[serde(default = "unobserved")]
+    #[educe(Default = unobserved())]
     pub observed_generation: i64,
     /// Condition `Ready`, which is false if the next run can't be created or would fail immediately. The operator
     /// validates the run when the schedule changes, but not when its `SoakTemplate` changes.
@@ -201,27 +203,8 @@ pub struct SoakScheduleStatus {
     pub observed_schedule: String,
     /// Latest generation whose run template the API server has accepted. Defaults to -1.
     #[serde(default = "unobserved")]
+    #[educe(Default = unobserved())]
     pub validated_generation: i64,
-}
-
-impl Default for SoakScheduleStatus {
-    fn default() -> Self {
-        Self {
-            observed_generation: unobserved(),
-            conditions: Vec::new(),
-            active: Vec::new(),
-            active_count: 0,
-            pending_run: None,
-            last_schedule_time: None,
-            last_successful_time: None,
-            next_schedule_time: None,
-            last_run: None,
-            consecutive_failures: 0,
-            last_processed_time: None,
-            observed_schedule: String::new(),
-            validated_generation: unobserved(),
-        }
-    }
 }
 
 impl SoakSchedule {

@@ -278,13 +278,15 @@ fn anything(_: &mut SchemaGenerator) -> Schema {
 
 /// Status of an injection.
 #[serde_with::skip_serializing_none]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema, educe::Educe)]
+#[educe(Default)]
 #[serde(rename_all = "camelCase")]
 // The operator always writes the whole status. Without this, the API server tracks the owner of each field, which takes a fifth of the time of a write.
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct FailureInjectionStatus {
     /// Generation of the spec that the status describes, or -1 if the injection was not reconciled yet.
     #[serde(default = "unobserved")]
+    #[educe(Default = unobserved())]
     pub observed_generation: i64,
     /// Phase of the injection. `Recovered`, `Failed` and `Skipped` are final.
     #[serde(default)]
@@ -348,36 +350,4 @@ pub struct FailureInjectionStatus {
     /// Error that caused the injection to fail. If the injection was aborted before it started, the error that blocked its start.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub failure_message: String,
-}
-
-impl Default for FailureInjectionStatus {
-    fn default() -> Self {
-        Self {
-            observed_generation: unobserved(),
-            phase: InjectionPhase::default(),
-            reason: Reason::None,
-            message: String::new(),
-            conditions: Vec::new(),
-            fault: String::new(),
-            target_summary: String::new(),
-            preview: Vec::new(),
-            matched_targets: None,
-            journal: Vec::new(),
-            cluster: String::new(),
-            queued_at: None,
-            journaled_at: None,
-            injected_at: None,
-            deadline: None,
-            revert_started_at: None,
-            reverted_at: None,
-            effect_observed_at: None,
-            recovered_at: None,
-            finished_at: None,
-            time_to_recover_seconds: None,
-            time_to_recover: String::new(),
-            had_outage: false,
-            termination_reason: Reason::None,
-            failure_message: String::new(),
-        }
-    }
 }

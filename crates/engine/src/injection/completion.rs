@@ -2,16 +2,11 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{InjectionMachine, ObjectEventType, REVERT_FAILURE_TIME};
-use crate::{set_condition, time::outages};
+use super::{InjectionMachine, ObjectEventType};
 use soak_api::{
-    ConditionStatus, FailureInjectionStatus, Reason,
-    names::{condition_type, event},
-    outages::Period,
-    status::{
-        condition,
-        injection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
-    },
+    FailureInjectionStatus, Reason,
+    names::event,
+    status::injection::{InjectionPhase, JournalEntry},
     text,
 };
 use soak_plan::protocol::{
@@ -21,9 +16,6 @@ use soak_plan::protocol::{
 
 /// Time within which the operator usually notices a change of a fault or of the health of the system.
 pub(super) const MAX_CHECK_GAP: TimeDelta = TimeDelta::seconds(5);
-
-/// Time after the deadline within which the operator reverts a fault, unless its requests fail (L2).
-const MAX_REVERT_DELAY: TimeDelta = TimeDelta::seconds(10);
 
 /// Additional time to wait after `recovery.timeout` if the operator can't read or confirm the health of the system.
 const UNKNOWN_HEALTH_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
@@ -90,86 +82,6 @@ impl InjectionMachine<'_> {
                 _ => {}
             }
         }
-    }
-
-    pub(super) fn report_early_end(&mut self, cause: &str) {
-        let message = format!("Fault ended {}: {cause}", self.describe_early_end());
-        self.emit_event(ObjectEventType::Warning, event::FAULT_ENDED, message);
-    }
-
-    /// Reports a revert that the API server has refused, or that fails for some time. The operator continues to try.
-    pub(super) fn report_failing_revert(&mut self, is_refused: bool) {
-        let since = self.status.revert_started_at.unwrap_or(self.now);
-        let stalled = condition::find(&self.status.conditions, condition_type::STALLED);
-        let was_failing = stalled.is_some_and(|condition| condition.status == ConditionStatus::True);
-        let message = latest_message(&self.status);
-        if message.is_empty() || !(was_failing || is_refused || self.has_reached(since + REVERT_FAILURE_TIME)) {
-            return;
-        }
-        if !was_failing {
-            let message = format!("Failed to revert the fault: {message}");
-            self.emit_event(ObjectEventType::Warning, event::REVERT_FAILED, message);
-        }
-        let generation = self.injection.metadata.generation.unwrap_or(0);
-        set_condition(
-            &mut self.status.conditions,
-            condition_type::STALLED,
-            ConditionStatus::True,
-            &Reason::RevertFailed,
-            &message,
-            generation,
-            self.now,
-        );
-    }
-
-    /// Reports which targets the operator has reverted. It has reverted nothing if another client has ended the fault.
-    pub(super) fn report_revert(&mut self) {
-        let (fault, unrestored) = (&self.status.fault, self.describe_unrestored());
-        if self.has_reverted() {
-            let message = format!("Reverted {fault} on {}{unrestored}", self.status.target_summary);
-            self.emit_event(ObjectEventType::Normal, event::REVERTED, message);
-        } else if !self.has_ended_by_client()
-            && self.status.journal.iter().any(|entry| entry.state == EntryState::Superseded)
-        {
-            let message = format!("Fault had already ended{unrestored}");
-            self.emit_event(ObjectEventType::Warning, event::FAULT_ENDED, message);
-        }
-    }
-
-    /// Returns whether the operator has reverted the fault on a target. A killed pod or a deleted target has nothing to revert.
-    fn has_reverted(&self) -> bool {
-        let is_reverted = |entry: &JournalEntry| match &entry.revert {
-            revert if !revert.lasts() => false,
-            // Restored fields have another state if another client had already restored them.
-            RevertAction::Fields { .. } => true,
-            // Another client can have ended the fault on only one of its targets.
-            _ => !self.has_ended_by_client() || self.status.journal.len() > 1,
-        };
-        let was_injected = |entry: &&JournalEntry| entry.state == EntryState::Reverted && entry.injected_at.is_some();
-        self.status.journal.iter().filter(was_injected).any(is_reverted)
-    }
-
-    /// Returns whether another client had ended the fault, or a part of it, before the operator started to revert it.
-    fn has_ended_by_client(&self) -> bool {
-        self.status.termination_reason == Reason::TargetModified && self.status.failure_message.is_empty()
-    }
-
-    /// Returns a phrase that says when a fault ended early, such as `before its deadline`.
-    fn describe_early_end(&self) -> &'static str {
-        let is_late = self.status.deadline.is_some_and(|at| self.status.revert_started_at > Some(at + MAX_CHECK_GAP));
-        if is_late || self.was_interrupted_after_deadline() {
-            "while the operator could not check it, possibly before its deadline"
-        } else {
-            "before its deadline"
-        }
-    }
-
-    /// Returns the end of a message about a target that the operator has not restored.
-    fn describe_unrestored(&self) -> String {
-        let is_unrestored =
-            |entry: &&JournalEntry| matches!(entry.state, EntryState::Superseded | EntryState::TargetDeleted);
-        let entry = self.status.journal.iter().find(is_unrestored);
-        entry.map_or_else(String::new, |entry| format!("; {}", describe_entry(entry)))
     }
 
     /// Waits until the system is healthy after the fault was reverted.
@@ -263,55 +175,6 @@ impl InjectionMachine<'_> {
         let unrestored = self.describe_unrestored();
         let message = format!("{message}{reverted}{unrestored}{unknown_time}");
         self.finish(InjectionPhase::Recovered, reason, &message);
-    }
-
-    /// Returns the end of a message about a time to recover that would include a second fault or an interruption of the operator.
-    pub(super) fn describe_unknown_recovery_time(&self) -> String {
-        let cause = match &self.observations.overlapping_injection {
-            Some(other) => format!("{other} affected the same target"),
-            None if self.status.had_outage => "the operator was down or its requests failed".into(),
-            None if self.has_restored_late() => "the operator could not restore the object in time".into(),
-            None if self.has_recovered_before_effect() => {
-                "the system was already healthy when the effect appeared".into()
-            }
-            None if self.has_noticed_lost_target_late() => "the operator noticed the end of the fault too late".into(),
-            None => return String::new(),
-        };
-        format!("; the time to recover is unknown, because {cause}")
-    }
-
-    /// Records whether outages make the time to recover unknown. They count in the periods in which the operator had to act: while it injected
-    /// the fault, while it reverted the fault, and since it last saw the system unhealthy.
-    pub(super) fn judge_outages(&mut self, period: &Period) {
-        let (observations, status) = (self.observations, &mut self.status);
-        let log = observations.outages.clone().and(&observations.failed_requests);
-        // The time to recover lasts at least until the deadline.
-        let end = status.deadline.map_or(period.end, |deadline| deadline.max(period.end));
-        let duration = end - status.journaled_at.unwrap_or(period.start);
-        status.had_outage |= outages::hides(log, observations.since, period, duration);
-    }
-
-    /// Returns whether a finalizer or a slow controller has delayed the restore of a deleted object.
-    fn has_restored_late(&self) -> bool {
-        let latest = self.status.deadline.map(|deadline| deadline + MAX_REVERT_DELAY);
-        let is_late = |entry: &JournalEntry| latest.is_some() && entry.reverted_at > latest;
-        self.status.journal.iter().any(|entry| matches!(entry.revert, RevertAction::Restore { .. }) && is_late(entry))
-    }
-
-    /// Returns whether the system had already recovered when the operator learned that a helper had lost its target.
-    fn has_noticed_lost_target_late(&self) -> bool {
-        let RecoveryState::Healthy { at, unhealthy_at: None } = self.observations.recovery else { return false };
-        self.status.journal.iter().max_by_key(|entry| entry.reverted_at).is_some_and(|entry| {
-            entry.state == EntryState::TargetDeleted && entry.reverted_at.is_some_and(|end| end + MAX_CHECK_GAP < at)
-        })
-    }
-
-    /// Returns whether the system became healthy at an unknown time while the injection waited for the effect.
-    fn has_recovered_before_effect(&self) -> bool {
-        let times = self.status.injected_at.zip(self.status.effect_observed_at);
-        self.has_waited_for_effect()
-            && times.is_some_and(|(injected_at, effect_at)| injected_at + MAX_CHECK_GAP < effect_at)
-            && matches!(self.observations.recovery, RecoveryState::Healthy { unhealthy_at: None, .. })
     }
 
     /// Sets the final phase of the injection.

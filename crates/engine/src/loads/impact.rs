@@ -3,7 +3,8 @@
 use super::ticks::RECENT;
 use soak_analysis::load::{Point, Tally};
 use soak_api::{
-    checkpoint::{FaultWindow, LoadStatus, MAX_FAULT_WINDOWS, RunState, StepStatus},
+    RunState,
+    checkpoint::{FaultWindow, LoadStatus, MAX_FAULT_WINDOWS, StepStatus},
     records::FaultImpact,
 };
 use soak_plan::Plan;

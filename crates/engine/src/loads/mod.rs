@@ -3,6 +3,8 @@
 //! A load in `spec.loads` and the load of a step differ only in when they are requested ([`Demand`]). [`workers`] keeps the requested
 //! workers running, and [`ticks`] counts what they report. The status stores the results together with the number of each worker's last
 //! tick, so a crash of the operator neither loses nor doubles a request. [`results`] passes them on to records, expressions and the verdict.
+//!
+//! This folder may read the steps of a run, and can end the run.
 
 mod impact;
 mod readiness;
@@ -18,8 +20,8 @@ use super::{Context, run};
 use crate::verdict::checks;
 use soak_analysis::load::{MAX_NAMES, OTHER, Tally};
 use soak_api::{
-    Reason,
-    checkpoint::{Activation, LoadResults, LoadStatus, RunState, Slot, StepState},
+    Reason, RunState,
+    checkpoint::{Activation, LoadResults, LoadStatus, Slot, StepState},
 };
 use soak_expr::Condition;
 use soak_plan::{

@@ -104,7 +104,7 @@ impl Decision<'_, '_> {
                 &format!("{missing} of {all} workers had not reported after {limit}; {cause}"),
                 text::MESSAGE,
             );
-            let reason = reason.unwrap_or_else(|| Reason::Timeout);
+            let reason = reason.unwrap_or(Reason::Timeout);
             self.activation.failure.get_or_insert(Failure { reason, message, transient: true, ..Failure::default() });
         }
     }

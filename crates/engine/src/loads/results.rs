@@ -6,7 +6,8 @@ use serde_json::{Map, Value, json};
 
 use super::impact;
 use soak_api::{
-    checkpoint::{LoadResults, LoadStatus, OutputValue, RunState, SectionStatus},
+    RunState,
+    checkpoint::{LoadResults, LoadStatus, OutputValue, SectionStatus},
     format,
     records::{Figures, LoadRecord},
 };

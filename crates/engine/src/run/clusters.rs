@@ -6,8 +6,8 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::{Context, monitor};
 use soak_api::{
-    Reason,
-    checkpoint::{ClusterStatus, Outcome, RunState, is_same_cluster},
+    Reason, RunState,
+    checkpoint::{ClusterStatus, Outcome, is_same_cluster},
     names::event,
     spec::cluster::RoleSwapPolicy,
     text,

@@ -5,8 +5,8 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::{hold, objects, records};
 use crate::{Context, loads, monitor, set_condition, verdict};
 use soak_api::{
-    ConditionStatus, Reason,
-    checkpoint::{ClusterStatus, RunPhase, RunState, SectionKind, SectionStatus, StepState},
+    ConditionStatus, Reason, RunState,
+    checkpoint::{ClusterStatus, RunPhase, SectionKind, SectionStatus, StepState},
     names::condition_type,
     text,
 };

@@ -4,8 +4,8 @@ use chrono::SecondsFormat;
 
 use crate::{Context, run};
 use soak_api::{
-    SoakRun,
-    checkpoint::{Hold, RunState, SectionKind, TrackedObject},
+    RunState, SoakRun,
+    checkpoint::{Hold, SectionKind, TrackedObject},
     spec::{soakrun::SuspendedTimePolicy, step::DeleteAfter},
     text,
 };

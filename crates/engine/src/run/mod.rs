@@ -5,17 +5,18 @@
 //! | from | to |
 //! | --- | --- |
 //! | Pending | Validating, and its next phases if one decision passes through it |
-//! | Validating | SettingUp, Running, Succeeded (dry run), Failed, Aborted |
-//! | SettingUp | Running, CleaningUp and all final phases |
-//! | Running | CoolingDown, Running, CleaningUp and all final phases |
-//! | CoolingDown | Running, CleaningUp and all final phases |
-//! | CleaningUp | Succeeded, Failed, Inconclusive, Aborted |
+//! | Validating | `SettingUp`, Running, Succeeded (dry run), Failed, Aborted |
+//! | `SettingUp` | Running, `CleaningUp` and all final phases |
+//! | Running | `CoolingDown`, Running, `CleaningUp` and all final phases |
+//! | `CoolingDown` | Running, `CleaningUp` and all final phases |
+//! | `CleaningUp` | Succeeded, Failed, Inconclusive, Aborted |
 //! | all final phases | Pending, only if `spec.rerunToken` changes |
 //!
 //! This folder may use the verdict, the loads, the monitors and the time.
 
 pub(crate) mod clusters;
 pub(crate) mod conditions;
+mod ending;
 pub(crate) mod hold;
 pub(crate) mod mutex;
 pub(crate) mod notifications;
@@ -27,16 +28,18 @@ pub(crate) mod step;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{Context, loads, monitor, verdict};
+use super::{Context, loads, monitor};
 use crate::{time::clock_skew, verdict::checks};
+use ending::{check_completion, check_interruption, finish, store_summary_and_finish};
 use soak_api::{
-    Reason,
-    checkpoint::{MutexStatus, RunPhase, RunState, SectionKind, Termination},
+    Reason, RunState,
+    checkpoint::{MutexStatus, RunPhase, SectionKind},
     names::{self, condition_type, event},
     spec::{soakrun::SuspendedTimePolicy, step::DeleteAfter},
-    text,
 };
-use soak_plan::{Effect, ObjectEvent, ObjectEventType, Plan, PlanError, RecordObservation, Validation};
+use soak_plan::{Effect, ObjectEvent, ObjectEventType, Plan, PlanError, Validation};
+
+pub(super) use ending::terminate;
 
 /// Time that a run waits for missing permissions, service accounts and custom resource definitions. After it, the run fails.
 const VALIDATION_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
@@ -44,10 +47,6 @@ const VALIDATION_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
 const TEMPLATE_CHECK_INTERVAL: TimeDelta = TimeDelta::seconds(3);
 /// Interval in which a new run attempt checks whether the pods of the previous one have terminated.
 const POD_CHECK_INTERVAL: TimeDelta = TimeDelta::seconds(30);
-/// Minimum number of cycles after which a run ends early if all of them failed with the same infrastructure error.
-const MIN_FAILING_CYCLES: u32 = 3;
-/// Minimum time over which these cycles must have failed.
-const MIN_FAILING_TIME: TimeDelta = TimeDelta::minutes(5);
 /// Maximum number of state changes in one decision. Cycles that take no time would otherwise never end it.
 const MAX_ADVANCES: usize = 64;
 
@@ -353,31 +352,6 @@ fn excluded_time(status: &RunState, context: &Context<'_>) -> TimeDelta {
     }
 }
 
-/// Ends the run if it was deleted or aborted, or if its spec has changed.
-fn check_interruption(digest: &str, status: &mut RunState, context: &mut Context<'_>) {
-    if context.is_deleting() {
-        terminate(status, Reason::Deleted, "the run was deleted before it finished", context);
-    } else if context.run.spec.abort {
-        terminate(status, Reason::Aborted, "spec.abort was set", context);
-    } else if status.spec_digest != digest
-        || context.observations.spec_changed
-        || status.rerun_token != context.run.spec.rerun_token
-    {
-        let (reason, message) = if status.rerun_token == context.run.spec.rerun_token {
-            (
-                Reason::SpecChanged,
-                "the spec was changed while the run was active; to start a new run attempt with the new spec, change spec.rerunToken",
-            )
-        } else {
-            (
-                Reason::Aborted,
-                "spec.rerunToken was changed while the run was active; a new run attempt starts with the current spec",
-            )
-        };
-        terminate(status, reason, message, context);
-    }
-}
-
 fn validate(status: &mut RunState, context: &mut Context<'_>) {
     status.phase = RunPhase::Validating;
     match context.observations.validation.clone() {
@@ -420,59 +394,6 @@ fn has_waited_too_long(reason: &Reason, message: &str, status: &mut RunState, co
     is_overdue
 }
 
-/// Ends the run after its last cycle, after its duration, when the failure policy is exceeded or when its verdict is settled.
-fn check_completion(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
-    if let Some(message) = status.alerts.as_ref().and_then(|alerts| alerts.failure.clone()) {
-        return terminate(status, Reason::AlertFiring, &message, context);
-    }
-    let counts = &status.cycles;
-    let policy = &plan.failure_policy;
-    if (policy.stop_on_failure && counts.failed > 0) || policy.max_failures.is_some_and(|max| counts.failed > max) {
-        let (failed, all, last) = (counts.failed, counts.completed, verdict::describe_last_failure(status));
-        let message = format!("{failed} of {all} cycles failed, which exceeds the failure policy{last}");
-        return terminate(status, Reason::FailurePolicyExceeded, &message, context);
-    }
-    if policy.max_consecutive_failures.is_some_and(|max| counts.consecutive_failures > max) {
-        let (failed, last) = (counts.consecutive_failures, verdict::describe_last_failure(status));
-        let message = format!("{failed} consecutive cycles failed, which exceeds the failure policy{last}");
-        return terminate(status, Reason::FailurePolicyExceeded, &message, context);
-    }
-    // The time after the last cycle does not count, because a user may repair the environment while the run is suspended.
-    let last_end = status
-        .recent_cycles
-        .last()
-        .map(|cycle| cycle.started_at + TimeDelta::milliseconds(cycle.duration_milliseconds));
-    let is_hopeless = |since| {
-        counts.completed >= MIN_FAILING_CYCLES && last_end.is_some_and(|last_end| last_end - since >= MIN_FAILING_TIME)
-    };
-    if policy.max_consecutive_failures.is_none() && status.failing_since.is_some_and(is_hopeless) {
-        let message = format!(
-            "all {} cycles failed with the same infrastructure error{}; set failurePolicy.maxConsecutiveFailures to continue anyway",
-            counts.completed,
-            verdict::describe_last_failure(status)
-        );
-        return terminate(status, Reason::InfrastructureError, &message, context);
-    }
-    let is_complete = plan.cycles.is_some_and(|cycles| counts.completed >= cycles);
-    let is_expired = !is_complete
-        && plan.duration.is_some_and(|duration| {
-            let started = status.started_at.unwrap_or(context.now);
-            context.has_reached(started + duration.as_chrono() + excluded_time(status, context))
-        });
-    let result = if is_complete || is_expired {
-        if !loads::finish(status) {
-            return;
-        }
-        checks::update_results(plan, status, context);
-        Some(verdict::evaluate(plan, status))
-    } else {
-        verdict::evaluate_early(plan, status)
-    };
-    if let Some((reason, message)) = result {
-        terminate(status, reason, &message, context);
-    }
-}
-
 fn start_next_cycle(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     if let Some(at) = status.next_cycle_at
         && !context.has_reached(at)
@@ -489,73 +410,6 @@ fn start_next_cycle(plan: &Plan, status: &mut RunState, context: &mut Context<'_
     }
     status.next_cycle_at = None;
     section::start(plan, SectionKind::Cycle, status.cycles.completed + 1, status, context);
-}
-
-/// Sets the reason for which the run ends, unless the run has one already.
-pub(super) fn terminate(status: &mut RunState, reason: impl Into<Reason>, message: &str, context: &Context<'_>) {
-    if status.termination.is_none() {
-        status.termination =
-            Some(Termination { reason: reason.into(), message: text::cut(message, 1_024), at: context.now });
-    }
-}
-
-/// Finishes the run after its summary is stored.
-fn store_summary_and_finish(status: &mut RunState, context: &mut Context<'_>) {
-    if status.started_at.is_some() && !context.is_deleting() && !status.records.pending_upload.is_empty() {
-        if !is_summary_overdue(status, context) {
-            return;
-        }
-        let error = context.observations.uploads.failure.clone().unwrap_or_default();
-        let message = format!(
-            "{} records could not be uploaded to the object store for one hour: {error}",
-            status.records.pending_upload.len()
-        );
-        status.termination = Some(Termination {
-            reason: Reason::InfrastructureError,
-            message: text::cut(&message, 1_024),
-            at: context.now,
-        });
-    } else if status.started_at.is_some() {
-        match context.observations.summary.clone() {
-            RecordObservation::Stored { digest } => status.records.summary = Some(digest),
-            RecordObservation::Failing { message } if context.is_deleting() || is_summary_overdue(status, context) => {
-                // A run without a stored summary must not succeed. While its namespace is being deleted, the API server rejects the
-                // summary, so the deletion must not wait for it.
-                let (reason, error) = if context.is_deleting() {
-                    (Reason::Deleted, "the run was deleted before its summary could be stored")
-                } else {
-                    (Reason::InfrastructureError, "the summary could not be stored for one hour")
-                };
-                status.termination = Some(Termination {
-                    reason,
-                    message: text::cut(&format!("{error}: {message}"), 1_024),
-                    at: context.now,
-                });
-            }
-            _ => return context.request(Effect::StoreSummary),
-        }
-    }
-    finish(verdict::final_phase(status), status, context);
-}
-
-fn is_summary_overdue(status: &RunState, context: &mut Context<'_>) -> bool {
-    let since = status.termination.as_ref().map_or(context.now, |termination| termination.at);
-    context.has_reached(since + section::RECORD_TIMEOUT)
-}
-
-fn finish(phase: RunPhase, status: &mut RunState, context: &mut Context<'_>) {
-    if status.phase.is_final() {
-        return;
-    }
-    status.phase = phase;
-    status.finished_at = Some(context.now);
-    status.current_section = None;
-    (status.suspended_at, status.hold) = (None, None);
-    monitor::resolve_all(status, context);
-    status.loads.iter_mut().for_each(|load| load.activation = None);
-    let (reason, message) = verdict::final_message(status);
-    let type_ = if phase == RunPhase::Succeeded { ObjectEventType::Normal } else { ObjectEventType::Warning };
-    context.emit_event(type_, &reason, message);
 }
 
 /// Drops effects of steps and workers that have finished later in the same decision.

@@ -3,10 +3,7 @@
 //! A run has at most one mutex, so runs can't deadlock.
 
 use crate::Context;
-use soak_api::{
-    checkpoint::{MutexStatus, RunState},
-    names::event,
-};
+use soak_api::{RunState, checkpoint::MutexStatus, names::event};
 use soak_plan::{Effect, MutexObservation, ObjectEventType, Plan};
 
 /// Returns whether the run can start, because it holds its mutex or needs none. Otherwise, requests the mutex.

@@ -9,10 +9,9 @@ use chrono::TimeDelta;
 
 use crate::{Context, monitor, verdict};
 use soak_api::{
-    Reason,
+    Reason, RunState,
     checkpoint::{
-        Notification, NotificationKind, NotificationState, Outcome, RecordRef, RunPhase, RunState, SectionKind,
-        TrackedObject,
+        Notification, NotificationKind, NotificationState, Outcome, RecordRef, RunPhase, SectionKind, TrackedObject,
     },
     names::event,
     spec::monitor::Severity,

@@ -6,10 +6,9 @@ use serde_json::{Value, json};
 use super::step::StepInput;
 use crate::Context;
 use soak_api::{
-    Reason,
+    Reason, RunState,
     checkpoint::{
-        ClusterStatus, MAX_TRACKED_OBJECTS, MAX_UNREVERTED_INJECTIONS, RunPhase, RunState, SectionKind, StepStatus,
-        TrackedObject,
+        ClusterStatus, MAX_TRACKED_OBJECTS, MAX_UNREVERTED_INJECTIONS, RunPhase, SectionKind, StepStatus, TrackedObject,
     },
     names::event,
     spec::step::{CreatedObject, DeleteAfter},

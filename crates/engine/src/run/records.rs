@@ -5,8 +5,8 @@
 
 use crate::Context;
 use soak_api::{
-    ConditionStatus, Reason,
-    checkpoint::{PendingRecord, RecordRef, RunState, SectionStatus},
+    ConditionStatus, Reason, RunState,
+    checkpoint::{PendingRecord, RecordRef, SectionStatus},
     names::{condition_type, event},
 };
 use soak_plan::{Effect, ObjectEventType, Plan, RecordObservation};

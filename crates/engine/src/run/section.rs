@@ -13,8 +13,8 @@ use crate::{
     verdict::{faults, totals},
 };
 use soak_api::{
-    Reason,
-    checkpoint::{Failure, Outcome, PhaseStatus, RunState, SectionKind, SectionStatus, StepState},
+    Reason, RunState,
+    checkpoint::{Failure, Outcome, PhaseStatus, SectionKind, SectionStatus, StepState},
     names::event,
     spec::{monitor::AlertPolicy, step::DeleteAfter},
 };

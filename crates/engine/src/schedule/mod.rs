@@ -3,6 +3,8 @@
 //! Like [`super::decide`], [`decide`] does no I/O. All scheduled times up to `status.lastProcessedTime` are processed. Of several later
 //! ones, only the latest creates a run. The name of a run is derived from its scheduled time, and the status records the name before
 //! the run is created, so a crash can't create a second run.
+//!
+//! This folder may use nothing of a run or an injection but their observations.
 
 mod runs;
 

@@ -1,7 +1,7 @@
 //! Runs whose state can't be restored.
 
 use super::*;
-use soak_api::status::run::CheckpointError;
+use soak_api::checkpoint::CheckpointError;
 
 /// Returns a run whose first step is running, as another version of the operator reads it.
 fn restarted(error: CheckpointError) -> World {

@@ -4,10 +4,7 @@ use super::{
     world::{merge, pod_name},
     *,
 };
-use soak_api::{
-    checkpoint::{OutputValue, RunState},
-    names::FINALIZER,
-};
+use soak_api::{RunState, checkpoint::OutputValue, names::FINALIZER};
 
 #[test]
 fn run_succeeds_and_deletes_pod_after_storing_record() {

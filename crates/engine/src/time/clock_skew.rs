@@ -6,7 +6,10 @@ use crate::{
     backoff,
     run::{section, step},
 };
-use soak_api::checkpoint::{PhaseStatus, RunState, StepStatus};
+use soak_api::{
+    RunState,
+    checkpoint::{PhaseStatus, StepStatus},
+};
 use soak_plan::{
     Plan,
     run::{PhasePlan, StepPlan},

@@ -4,8 +4,8 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::{Context, run::clusters};
 use soak_api::{
-    Reason,
-    checkpoint::{RunState, SectionStatus},
+    Reason, RunState,
+    checkpoint::SectionStatus,
     outages::{self, Outages, Period},
     spec::step::StartBehavior,
 };

@@ -3,10 +3,9 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use soak_api::{
-    Reason,
+    Reason, RunState,
     checkpoint::{
-        Failure, Outcome, OutputValue, PhaseStatus, RunState, SectionKind, SectionStatus, StepFault, StepState,
-        StepStatus,
+        Failure, Outcome, OutputValue, PhaseStatus, SectionKind, SectionStatus, StepFault, StepState, StepStatus,
     },
     spec::step::InjectStep,
 };

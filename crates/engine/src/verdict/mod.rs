@@ -9,8 +9,8 @@ pub(crate) mod totals;
 use super::{loads, monitor};
 use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
-    Reason,
-    checkpoint::{CheckResult, Outcome, RunPhase, RunState},
+    Reason, RunState,
+    checkpoint::{CheckResult, Outcome, RunPhase},
     records::SuccessRate,
     spec::criteria::EarlyStop,
 };

@@ -10,10 +10,10 @@ use crate::{
 };
 use soak_analysis::Sketch;
 use soak_api::{
-    Reason,
+    Reason, RunState,
     checkpoint::{
-        CycleSummary, MAX_LAST_OUTPUTS, MAX_METRICS, Metric, Outcome, OutputValue, RECENT_CYCLES, RunState,
-        SectionKind, SectionStatus, StepStatus,
+        CycleSummary, MAX_LAST_OUTPUTS, MAX_METRICS, Metric, Outcome, OutputValue, RECENT_CYCLES, SectionKind,
+        SectionStatus, StepStatus,
     },
     names::event,
     records::{CycleRecord, Environment, Measurement, RunRef},

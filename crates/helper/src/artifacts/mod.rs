@@ -3,6 +3,8 @@
 //! The operator reads them from the container's log ([`read`]), because this needs neither credentials in the pod nor the permission to
 //! execute commands in it. By default, a kubelet keeps only 10 MiB of a log and drops the rest silently. The output is therefore limited in
 //! size, and its last line shows that it is complete.
+//!
+//! This folder may use nothing of the node helper.
 
 mod glob;
 mod pack;

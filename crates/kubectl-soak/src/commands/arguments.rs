@@ -44,7 +44,7 @@ pub(crate) struct ClusterOptions {
 
 /// Format of structured data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum DataFormat {
+pub(crate) enum DataFormat {
     Json,
     Yaml,
 }

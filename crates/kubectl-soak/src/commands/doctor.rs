@@ -12,10 +12,18 @@ use kube::{Api, ResourceExt, api::PostParams};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{CliError, DataFormat, NO_VERDICT, get::clean, print_data, print_styled, verdict_code};
+use super::{
+    DataFormat,
+    control::{NO_VERDICT, verdict_code},
+    get::clean,
+};
 use crate::{
     cluster::{Cluster, ClusterError, list},
-    output::advice,
+    error::CliError,
+    output::{
+        advice,
+        print::{print_data, print_styled},
+    },
 };
 use soak_api::{
     ConditionStatus, Reason, SoakRun, SoakSchedule,

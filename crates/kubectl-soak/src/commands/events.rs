@@ -5,10 +5,18 @@ use std::{collections::HashSet, process::ExitCode};
 use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::Event;
 
-use super::{CliError, Cluster, print, read_report_records, read_run, warn, warn_about_missing_records};
+use super::{
+    Cluster,
+    records::{read_report_records, read_run, warn_about_missing_records},
+};
 use crate::{
     cluster,
-    output::{table::format_table, text::age},
+    error::CliError,
+    output::{
+        print::{print, warn},
+        table::format_table,
+        text::age,
+    },
     report::RunRecords,
 };
 use soak_api::{RunState, records::RunRef};

@@ -13,10 +13,12 @@ use kube::{
 };
 use serde_json::{Value, json};
 
-use super::{CliError, DataFormat, print, print_data, print_streamed, print_styled, wait, warn};
+use super::{DataFormat, wait};
 use crate::{
     cluster::{self, Cluster},
+    error::CliError,
     output::{
+        print::{print, print_data, print_streamed, print_styled, warn},
         screen::Screen,
         table::format_table,
         text::{age, elapsed},

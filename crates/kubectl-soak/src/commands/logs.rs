@@ -16,8 +16,13 @@ use kube::{
     runtime::{WatchStreamExt, watcher},
 };
 
-use super::{CliError, arguments::LogOptions, print, print_streamed, read_records, warn};
-use crate::{cluster::Cluster, report::RunRecords};
+use super::{arguments::LogOptions, read_records};
+use crate::{
+    cluster::Cluster,
+    error::CliError,
+    output::print::{print, print_streamed, warn},
+    report::RunRecords,
+};
 use soak_api::{
     RunState, SoakRun, SoakRunSpec,
     checkpoint::{Outcome, SectionKind, StepState},

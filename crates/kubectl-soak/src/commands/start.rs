@@ -4,8 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::CliError;
-use crate::{cluster::Cluster, input::manifest};
+use crate::{cluster::Cluster, error::CliError, input::manifest};
 use soak_api::SoakTemplate;
 
 /// Options that add metadata to a run.

@@ -5,8 +5,11 @@ use std::{collections::BTreeSet, pin::pin, time::Duration};
 use futures::StreamExt;
 use kube::runtime::{WatchStreamExt, watcher};
 
-use super::{CliError, print, warn};
-use crate::cluster::Cluster;
+use crate::{
+    cluster::Cluster,
+    error::CliError,
+    output::print::{print, warn},
+};
 use soak_api::{
     Reason, RunState, SoakRun,
     checkpoint::{AlertState, RunPhase},

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::LazyLock};
 use regex::Regex;
 use serde_json::{Value, json};
 
-use crate::commands::{CliError, warn};
+use crate::{error::CliError, output::print::warn};
 
 /// Matches `params.NAME` and `params["NAME"]`. A match without a name is an expression that can read any parameter.
 static REFERENCE: LazyLock<Regex> = LazyLock::new(|| {

@@ -13,7 +13,7 @@ use soak_plan::PlanError;
 
 /// Schemas by kind.
 static SCHEMAS: LazyLock<BTreeMap<String, Schema>> = LazyLock::new(|| {
-    let crds = soak_api::crds_with_rules().into_iter();
+    let crds = soak_api::crds().into_iter();
     crds.map(|mut crd| {
         let kind = crd["spec"]["names"]["kind"].as_str().unwrap_or_default().to_owned();
         let schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].take();

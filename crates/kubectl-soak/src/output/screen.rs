@@ -4,7 +4,10 @@ use std::io::{self, IsTerminal};
 
 use terminal_size::terminal_size;
 
-use crate::commands::{CliError, print_raw, print_styled};
+use crate::{
+    error::CliError,
+    output::print::{print_raw, print_styled},
+};
 
 /// Clears the terminal. Many terminals add its content to the scrollback.
 const CLEAR: &str = "\x1b[2J";

@@ -2,6 +2,8 @@
 //!
 //! A report contains only data from stored records, so it can be created at any time. Tenants can write records, so each format escapes
 //! their content.
+//!
+//! This folder works on records. It needs no cluster, and may use no command.
 
 pub(crate) mod charts;
 mod document;
@@ -25,7 +27,8 @@ mod tests;
 
 use soak_analysis::{load::MAX_THRESHOLDS, success_interval};
 use soak_api::{
-    checkpoint::{CycleCounts, RunPhase, RunState},
+    RunState,
+    checkpoint::{CycleCounts, RunPhase},
     records::{SuccessRate, SummaryRecord, Verdict},
     spec::{
         criteria::{MAX_CHECKS, MAX_COVERAGE},

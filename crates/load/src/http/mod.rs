@@ -2,6 +2,8 @@
 //!
 //! [`schedule`] plans the times, and [`request`] chooses and builds the requests. Each server has a [`pool`] of tasks that send them over
 //! a [`connection`].
+//!
+//! This folder may use the configuration and the recorder.
 
 mod connection;
 mod pool;

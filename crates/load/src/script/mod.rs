@@ -2,6 +2,8 @@
 //!
 //! The worker always drains both pipes, because k6 hangs otherwise. It passes on only a part of the log, so that a script can't make the node
 //! rotate the ticks away.
+//!
+//! This folder may use the configuration and the recorder.
 
 mod k6;
 mod locust;

@@ -8,8 +8,6 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
 };
 
-use chrono::{DateTime, Utc};
-
 use super::{
     Cluster, OnWatchFailure, RunRef, Wake, WakeupKind,
     client::Account,
@@ -18,7 +16,10 @@ use super::{
     remote,
 };
 use crate::request::Networks;
-use soak_api::{Reason, checkpoint::is_same_cluster, outages::Outages};
+use soak_api::{
+    Reason,
+    checkpoint::{ClusterObservation, is_same_cluster},
+};
 use soak_limits::fair::{self, NAMESPACE};
 
 /// Reference to a kubeconfig.
@@ -30,30 +31,11 @@ pub struct KubeconfigRef {
     pub key: String,
 }
 
-/// Health of a connection.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ConnectionHealth {
-    /// Whether the API server responds and accepts the credentials.
-    pub is_reachable: bool,
-    /// Machine-readable reason in CamelCase.
-    pub reason: Reason,
-    /// Human-readable cause.
-    pub message: String,
-    /// Version of the API server, if it is known.
-    pub version: Option<String>,
-    /// Latency of the last response.
-    pub latency_milliseconds: Option<i64>,
-    /// Time at which the latest check of the API server gave this result.
-    pub checked_at: Option<DateTime<Utc>>,
-    /// Periods in which the API server didn't answer.
-    pub outages: Outages,
-}
-
 /// State that the task of a connection shares with the runs.
 #[derive(Default)]
 pub(super) struct ConnectionState {
     pub(super) cluster: Option<Cluster>,
-    pub(super) health: ConnectionHealth,
+    pub(super) health: ClusterObservation,
     pub(super) needs_pods: bool,
     users: HashMap<String, (usize, RunRef)>,
 }
@@ -161,7 +143,7 @@ impl Clusters {
 }
 
 impl RemoteLease {
-    pub fn health(&self) -> ConnectionHealth {
+    pub fn health(&self) -> ClusterObservation {
         lock(&self.connection.state).health.clone()
     }
 
@@ -206,7 +188,7 @@ pub struct RunClusters {
     /// Names in the spec that refer to the operator's cluster.
     pub operator_cluster_names: BTreeSet<String>,
     /// Other clusters by their names in the spec. They are `None` while the credentials are unknown.
-    pub remote_clusters: BTreeMap<String, (Option<Cluster>, ConnectionHealth)>,
+    pub remote_clusters: BTreeMap<String, (Option<Cluster>, ClusterObservation)>,
     /// Clusters that the run has used under a name that now refers to another cluster, by their identity.
     pub previous_clusters: BTreeMap<String, Cluster>,
 }

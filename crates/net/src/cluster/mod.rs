@@ -2,6 +2,8 @@
 //!
 //! The operator uses its own permissions for its own resources. For all objects that the spec of a run names, it uses the service account
 //! of the run.
+//!
+//! This folder may use the allowed networks of [`request`](crate::request).
 
 pub mod access;
 pub mod client;

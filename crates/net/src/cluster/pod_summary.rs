@@ -1,23 +1,20 @@
 //! Summary of a pod with the data that steps need. It takes less memory than the pod.
 
-use std::{fmt, marker::PhantomData};
+mod watched;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use k8s_openapi::{
-    api::core::v1::Pod,
-    apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference, Time},
-};
-use kube::Resource;
-use serde::{
-    Deserialize, Deserializer,
-    de::{IgnoredAny, SeqAccess, Visitor},
-};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{OwnerReference, Time};
 
 use super::{RunRef, WakeupKind};
 use soak_api::{
     checkpoint::{SectionKind, StepKey},
     names::{ARTIFACTS_CONTAINER, GROUP, label},
 };
+use watched::{RegularContainer, WatchedState};
+
+pub use watched::{WatchedPod, WatchedPodSpec, WatchedPodStatus};
+
+pub(super) use watched::WatchedContainerStatus;
 
 /// Maximum length of a string in bytes. Termination messages are stored in full, because the kubelet limits them.
 const MAX_TEXT: usize = 512;
@@ -144,143 +141,6 @@ pub struct PodSummary {
     pub has_leftover_containers: bool,
     /// Whether the pod no longer exists. The other fields have their last known values.
     pub is_deleted: bool,
-}
-
-/// Fields of a pod that [`PodSummary`] needs. A complete [`Pod`] can take a thousand times as much memory as its JSON, for example if it has
-/// many empty volumes.
-#[derive(Clone, Debug, Default, Deserialize, Resource)]
-#[resource(inherit = Pod)]
-#[serde(default)]
-pub struct WatchedPod {
-    #[serde(deserialize_with = "without_managed_fields")]
-    pub metadata: ObjectMeta,
-    pub spec: WatchedPodSpec,
-    pub status: WatchedPodStatus,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct WatchedPodSpec {
-    active_deadline_seconds: Option<i64>,
-    #[serde(deserialize_with = "first_items")]
-    containers: Vec<RegularContainer>,
-    init_containers: Option<Vec<WatchedContainer>>,
-    node_name: Option<String>,
-    termination_grace_period_seconds: Option<i64>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct WatchedContainer {
-    name: String,
-    restart_policy: Option<String>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct RegularContainer {
-    name: String,
-    image: Option<String>,
-    command: Option<Vec<String>>,
-    args: Option<Vec<String>>,
-    working_dir: Option<String>,
-}
-
-/// Skips the managed fields. Tenants can write times into them that can't be parsed, which would interrupt the watch of all pods.
-fn without_managed_fields<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
-    #[derive(Deserialize)]
-    struct Metadata {
-        #[serde(default, rename = "managedFields")]
-        _ignored: IgnoredAny,
-        #[serde(flatten)]
-        rest: ObjectMeta,
-    }
-    Ok(Metadata::deserialize(deserializer)?.rest)
-}
-
-/// Reads only the first [`MAX_REGULAR_CONTAINERS`] items of a list.
-fn first_items<'de, D, T>(deserializer: D) -> Result<Vec<T>, D::Error>
-where
-    D: Deserializer<'de>,
-    T: Deserialize<'de>,
-{
-    struct First<T>(PhantomData<T>);
-
-    impl<'de, T: Deserialize<'de>> Visitor<'de> for First<T> {
-        type Value = Vec<T>;
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("a list")
-        }
-
-        fn visit_unit<E>(self) -> Result<Self::Value, E> {
-            Ok(Vec::new())
-        }
-
-        fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self::Value, A::Error> {
-            let mut first = Vec::new();
-            while first.len() < MAX_REGULAR_CONTAINERS {
-                let Some(item) = items.next_element()? else { return Ok(first) };
-                first.push(item);
-            }
-            while items.next_element::<IgnoredAny>()?.is_some() {}
-            Ok(first)
-        }
-    }
-
-    deserializer.deserialize_any(First(PhantomData))
-}
-
-/// Status of a pod. Its times are strings, because the API server accepts times that can't be parsed, which would interrupt the watch.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct WatchedPodStatus {
-    conditions: Option<Vec<WatchedCondition>>,
-    container_statuses: Option<Vec<WatchedContainerStatus>>,
-    pub(super) init_container_statuses: Option<Vec<WatchedContainerStatus>>,
-    message: Option<String>,
-    phase: Option<String>,
-    reason: Option<String>,
-    pub start_time: Option<String>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-struct WatchedCondition {
-    #[serde(rename = "type")]
-    type_: String,
-    status: String,
-    reason: Option<String>,
-    message: Option<String>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-struct WatchedState {
-    running: Option<StateDetails>,
-    terminated: Option<StateDetails>,
-    waiting: Option<StateDetails>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct StateDetails {
-    exit_code: i32,
-    reason: Option<String>,
-    message: Option<String>,
-    started_at: Option<String>,
-    finished_at: Option<String>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub(super) struct WatchedContainerStatus {
-    name: String,
-    #[serde(rename = "imageID")]
-    image_id: String,
-    ready: Option<bool>,
-    restart_count: i32,
-    state: Option<WatchedState>,
 }
 
 /// Returns the run that controls a pod. The label of the pod must name the same run. On another cluster, only the label and annotations

@@ -21,7 +21,7 @@ use super::{
     Cluster, OnWatchFailure, Wake,
     client::{Account, connect_restricted},
     confirm::{Confirmation, retry_until_confirmed},
-    connections::{ConnectionHealth, KubeconfigRef, SharedState, lock, wake_users},
+    connections::{KubeconfigRef, SharedState, lock, wake_users},
     error::{ApiFailure, Class, classify},
     heartbeat, kubeconfig,
     object::is_path_segment,
@@ -29,7 +29,12 @@ use super::{
     watch_loop::{WatchSelector, watch_objects},
 };
 use crate::request::Networks;
-use soak_api::{Reason, checkpoint::is_same_cluster, outages::Outages, text};
+use soak_api::{
+    Reason,
+    checkpoint::{ClusterObservation, is_same_cluster},
+    outages::Outages,
+    text,
+};
 use soak_limits::{
     LIMITS, clock,
     fair::{self, FairPermit},
@@ -129,18 +134,18 @@ struct CheckHistory {
 
 impl CheckHistory {
     /// Adds a check that took `duration`. Returns its result with the time of the check and the outages.
-    fn record(&mut self, health: ConnectionHealth, duration: Duration, now: DateTime<Utc>) -> ConnectionHealth {
+    fn record(&mut self, health: ClusterObservation, duration: Duration, now: DateTime<Utc>) -> ClusterObservation {
         // The server can have hung since the previous check.
         let (since, is_slow) = (self.checked_at.replace(now).unwrap_or(now), duration > self.latency + SLOW_CHECK);
-        if self.failures > 0 || !health.is_reachable {
+        if self.failures > 0 || !health.reachable {
             // Watches report a failure that is not a hang at once.
             self.outages.add(if self.failures > 0 || is_slow { since..now } else { now..now });
         } else if is_slow {
             self.outages.add_slow_answer(since..now);
         }
-        self.latency = if health.is_reachable && self.failures == 0 { duration } else { Duration::ZERO };
-        self.failures = if health.is_reachable { 0 } else { self.failures.saturating_add(1) };
-        ConnectionHealth { checked_at: Some(now), outages: self.outages.clone(), ..health }
+        self.latency = if health.reachable && self.failures == 0 { duration } else { Duration::ZERO };
+        self.failures = if health.reachable { 0 } else { self.failures.saturating_add(1) };
+        ClusterObservation { checked_at: Some(now), outages: self.outages.clone(), ..health }
     }
 }
 
@@ -192,12 +197,12 @@ impl ConnectionTask {
                     never = self.report_hang(&history) => match never {},
                 };
                 let health = history.record(health, began.elapsed(), clock::now());
-                let is_reachable = health.is_reachable;
+                let is_reachable = health.reachable;
                 let has_returned = is_reachable && health.outages.ended_at() == health.checked_at;
                 if let Some(cluster) = lock(&self.state).cluster.as_ref().filter(|_| has_returned && is_published) {
                     cluster.watches.restart();
                 }
-                if is_reachable || history.failures >= FAILURE_THRESHOLD || !lock(&self.state).health.is_reachable {
+                if is_reachable || history.failures >= FAILURE_THRESHOLD || !lock(&self.state).health.reachable {
                     self.update_health(health);
                 } else {
                     // A step can finish before the next check, and its record must show the outage.
@@ -219,9 +224,9 @@ impl ConnectionTask {
     }
 
     /// Checks a connection. If the connection leads to a new cluster, passes that cluster to the runs.
-    async fn check(&self, connection: &mut Connection, requests: &Arc<Notify>) -> ConnectionHealth {
+    async fn check(&self, connection: &mut Connection, requests: &Arc<Notify>) -> ClusterObservation {
         let health = self.check_health(&connection.client).await;
-        if !health.is_reachable {
+        if !health.reachable {
             return health;
         }
         // A server that returns its version has loaded its RBAC rules.
@@ -303,7 +308,7 @@ impl ConnectionTask {
         &self,
         secret: SecretObservation,
         connected: Option<Connection>,
-    ) -> Result<Option<Connection>, ConnectionHealth> {
+    ) -> Result<Option<Connection>, ClusterObservation> {
         let Self { account, kubeconfig_ref: KubeconfigRef { secret: name, key }, .. } = self;
         let secret_name = format!("{}/{name}", account.namespace);
         let (digest, text) = match secret {
@@ -352,16 +357,16 @@ impl ConnectionTask {
     }
 
     /// Checks whether the API server responds. All authenticated users can read its version.
-    async fn check_health(&self, client: &Client) -> ConnectionHealth {
+    async fn check_health(&self, client: &Client) -> ClusterObservation {
         let began = Instant::now();
         match timeout(CHECK_TIMEOUT, client.apiserver_version()).await {
-            Ok(Ok(info)) => ConnectionHealth {
-                is_reachable: true,
+            Ok(Ok(info)) => ClusterObservation {
+                reachable: true,
                 reason: Reason::Reachable,
                 message: String::new(),
                 version: Some(text::cut(&info.git_version, MAX_VERSION)),
                 latency_milliseconds: i64::try_from(began.elapsed().as_millis()).ok(),
-                ..ConnectionHealth::default()
+                ..ClusterObservation::default()
             },
             Ok(Err(kube::Error::Api(status))) if status.code == 401 => unhealthy(
                 Reason::Unauthorized,
@@ -372,7 +377,7 @@ impl ConnectionTask {
             ),
             // The server responds, but does not reveal its version.
             Ok(Err(kube::Error::Api(status))) if status.code == 403 => {
-                ConnectionHealth { is_reachable: true, reason: Reason::Reachable, ..ConnectionHealth::default() }
+                ClusterObservation { reachable: true, reason: Reason::Reachable, ..ClusterObservation::default() }
             }
             Ok(Err(error)) => unhealthy(Reason::Unreachable, &classify(&error).message),
             Err(_) => unhealthy(
@@ -383,12 +388,12 @@ impl ConnectionTask {
     }
 
     /// Updates the health. Wakes the runs unless only the latency or the version has changed.
-    fn update_health(&self, health: ConnectionHealth) {
+    fn update_health(&self, health: ClusterObservation) {
         let mut state = lock(&self.state);
-        let has_changed = (state.health.is_reachable, &state.health.reason, &state.health.message)
-            != (health.is_reachable, &health.reason, &health.message);
+        let has_changed = (state.health.reachable, &state.health.reason, &state.health.message)
+            != (health.reachable, &health.reason, &health.message);
         let version = health.version.clone().or(state.health.version.take());
-        state.health = ConnectionHealth { version, ..health };
+        state.health = ClusterObservation { version, ..health };
         drop(state);
         if has_changed {
             self.wake_runs();
@@ -410,12 +415,12 @@ fn read_secret(secret: Secret, key: &str) -> SecretObservation {
 }
 
 /// Returns the health of a connection before the first check.
-pub(super) fn connecting_health() -> ConnectionHealth {
+pub(super) fn connecting_health() -> ClusterObservation {
     unhealthy(Reason::Connecting, "connecting to the cluster")
 }
 
-fn unhealthy(reason: impl Into<Reason>, message: &str) -> ConnectionHealth {
-    ConnectionHealth { reason: reason.into(), message: message.into(), ..ConnectionHealth::default() }
+fn unhealthy(reason: impl Into<Reason>, message: &str) -> ClusterObservation {
+    ClusterObservation { reason: reason.into(), message: message.into(), ..ClusterObservation::default() }
 }
 
 #[cfg(test)]
@@ -451,7 +456,7 @@ mod tests {
             (33, 0, true, Some((30, 33))),
             (47, 4, true, Some((33, 47))),
         ] {
-            let health = ConnectionHealth { is_reachable, ..ConnectionHealth::default() };
+            let health = ClusterObservation { reachable: is_reachable, ..ClusterObservation::default() };
             let health = history.record(health, Duration::from_secs(duration), at(now));
             assert_eq!(health.outages.latest().cloned(), expected.map(|(start, end)| at(start)..at(end)), "{now}");
         }
@@ -503,7 +508,7 @@ mod tests {
     #[test]
     fn slow_checks_are_no_outage() {
         let (mut history, at) = (CheckHistory::default(), |seconds| DateTime::from_timestamp(seconds, 0).unwrap());
-        let health = ConnectionHealth { is_reachable: true, ..ConnectionHealth::default() };
+        let health = ClusterObservation { reachable: true, ..ClusterObservation::default() };
         for (now, seconds) in [(0, 0), (14, 4), (28, 4)] {
             history.record(health.clone(), Duration::from_secs(seconds), at(now));
         }

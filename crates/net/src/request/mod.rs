@@ -1,4 +1,6 @@
 //! HTTP requests of steps, probes and monitors.
+//!
+//! This folder may use the clients of clusters, for requests to Services.
 
 mod address;
 mod body;

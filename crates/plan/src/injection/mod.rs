@@ -1,4 +1,6 @@
 //! Parsed injections, and the observations and effects that the controller exchanges with the engine.
+//!
+//! This folder may use `soak-expr` and [`patch`](crate::patch).
 
 mod claims;
 mod plan;

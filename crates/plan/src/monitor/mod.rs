@@ -1,4 +1,6 @@
 //! Parsed monitors and their evaluation.
+//!
+//! This folder may use `soak-expr` and `soak-analysis`.
 
 mod evaluate;
 mod plan;

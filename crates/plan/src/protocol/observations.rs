@@ -12,7 +12,7 @@ use soak_api::{
     outages::Outages,
 };
 
-pub use soak_api::checkpoint::StepKey;
+pub use soak_api::checkpoint::{ClusterObservation, StepKey};
 
 /// Time that watches need to report the current state after an interruption. Until then, nothing times out.
 pub const CATCH_UP_TIME: TimeDelta = TimeDelta::seconds(10);
@@ -197,27 +197,6 @@ pub struct WorkerObservation {
     pub is_full: bool,
     /// Whether the operator is stopping the worker.
     pub is_stopping: bool,
-}
-
-/// State of a cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ClusterObservation {
-    /// Whether the API server responds and accepts the credentials.
-    pub reachable: bool,
-    pub reason: Reason,
-    pub message: String,
-    pub version: Option<String>,
-    pub latency_milliseconds: Option<i64>,
-    /// Time at which the latest check gave this result. Unset for the operator's cluster.
-    pub checked_at: Option<DateTime<Utc>>,
-    /// Periods in which the API server didn't answer. Empty for the operator's cluster.
-    pub outages: Outages,
-    /// ID of the cluster. Empty if it is unknown.
-    pub cluster_id: String,
-    /// Secret and key of the kubeconfig, such as `hub-a/kubeconfig`. Empty for the operator's cluster.
-    pub secret: String,
-    /// Whether the run may have pods on the cluster that are not listed yet.
-    pub pods_unknown: bool,
 }
 
 /// State of the mutex in `spec.mutex`.

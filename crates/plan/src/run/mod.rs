@@ -11,6 +11,7 @@ mod injections;
 mod loads;
 pub mod names;
 mod notifications;
+mod phase;
 mod references;
 pub mod scope;
 mod step;
@@ -24,15 +25,15 @@ use std::{collections::BTreeMap, sync::Arc};
 use sha2::{Digest, Sha256};
 
 use super::{FailureRules, monitor::MonitorPlan};
+use phase::{parse_phases, parse_section, parse_setup};
 use soak_api::{
-    Duration, Phase, SoakRunSpec, Step,
-    checkpoint::{MAX_STEPS, SectionKind, StepState, StepStatus},
+    Duration, Retry, SoakRunSpec, Step,
+    checkpoint::{MAX_STEPS, SectionKind},
     limits::tree_bytes,
     spec::{
         fields::UnknownField,
         monitor::{MAX_MONITORS, Monitor},
         object_store::DEFAULT_MAX_PENDING_RECORDS,
-        phase::Retry,
         soakrun::{FailurePolicy, Retention},
         step::{Action, StartBehavior},
     },
@@ -46,6 +47,8 @@ pub use for_each::StepItem;
 pub use loads::LoadPlan;
 pub(super) use references::{RESPONSE_FIELDS, check_field, resolve_parameters};
 pub use step::{AssertionPlan, InjectionTiming, StepPlan};
+
+pub use phase::{PhasePlan, StepGroup};
 
 /// Name of the only phase of the setup.
 pub const SETUP: &str = "setup";
@@ -103,74 +106,6 @@ pub struct RetryPlan {
     pub limit: u32,
     pub backoff: Duration,
     pub when: Option<Condition>,
-}
-
-/// Steps that start together: a single step, or the members of a parallel group.
-#[derive(Clone, Debug)]
-pub struct StepGroup {
-    /// Indexes in [`PhasePlan::steps`].
-    pub steps: std::ops::Range<usize>,
-    /// Whether the next group starts without waiting for this one.
-    pub background: bool,
-    /// Whether the group is not part of the sequence, so that its outcome doesn't affect other groups. Independent groups are
-    /// listed last in their phase.
-    pub independent: bool,
-    /// Whether the first failure stops the other steps of the group.
-    pub fail_fast: bool,
-}
-
-/// Parsed phase.
-#[derive(Clone, Debug)]
-pub struct PhasePlan {
-    pub name: String,
-    /// Condition under which the phase runs.
-    pub when: Option<Condition>,
-    /// Whether the phase runs even if an earlier one has failed.
-    pub finally: bool,
-    /// Maximum duration of an attempt. Unset if only the section has a limit.
-    pub timeout: Option<Duration>,
-    pub retry: Option<RetryPlan>,
-    /// All steps, including the members of parallel groups.
-    pub steps: Vec<StepPlan>,
-    /// Groups of steps, in the order in which they start.
-    pub groups: Vec<StepGroup>,
-    /// Whether to continue after a failed step, as the cleanup does.
-    pub continue_on_failure: bool,
-    pub rules: FailureRules,
-}
-
-impl PhasePlan {
-    /// Returns whether a step of the phase runs for each object of the `list` step with this name.
-    pub fn iterates_over(&self, name: &str) -> bool {
-        self.steps.iter().any(|step| matches!(&step.item, Some(StepItem::Object { list, .. }) if list == name))
-    }
-
-    /// Returns the step that failed first, if a failure ends the phase. A parallel group without `failFast` finishes first.
-    pub fn find_failed_step<'s>(&self, steps: &'s [StepStatus]) -> Option<&'s StepStatus> {
-        let has_finished = |group: &StepGroup| steps[group.steps.clone()].iter().all(|step| step.state.is_final());
-        let ends_phase = |index: usize| {
-            let mut groups = self.groups.iter().filter(|group| group.steps.contains(&index));
-            groups.any(|group| group.fail_fast || has_finished(group))
-        };
-        let has_failed =
-            |index: &usize| steps[*index].state == StepState::Failed && !self.steps[*index].continue_on_failure;
-        let mut failed = (0..steps.len().min(self.steps.len())).filter(has_failed);
-        let first = failed.clone().map(|index| &steps[index]).min_by_key(|step| step.failed_at());
-        first.filter(|_| failed.any(ends_phase))
-    }
-
-    /// Returns whether the engine evaluates expressions of the phase.
-    pub fn evaluates_expressions(&self) -> bool {
-        let has_condition = |retry: &Option<RetryPlan>| retry.as_ref().is_some_and(|retry| retry.when.is_some());
-        let in_step = |step: &StepPlan| {
-            has_condition(&step.retry)
-                || !step.when.is_empty()
-                || !step.assertions.is_empty()
-                || step.action.created_object().is_some()
-                || matches!(step.action, Action::Delete(_))
-        };
-        self.when.is_some() || has_condition(&self.retry) || self.steps.iter().any(in_step)
-    }
 }
 
 /// Parsed spec of a run. Runs with equal specs can share a plan.
@@ -469,81 +404,6 @@ fn check_required_fields(spec: &SoakRunSpec) -> Result<(), PlanError> {
         return Err(PlanError::new("spec.cycles", "cycles or duration is required"));
     }
     Ok(())
-}
-
-fn parse_setup(steps: &[Step], names: &mut references::KnownNames) -> Result<Option<PhasePlan>, PlanError> {
-    let setup = parse_section(SETUP, steps, "spec.setup", false, names)?;
-    names.finish_setup();
-    Ok(setup)
-}
-
-fn parse_section(
-    name: &str,
-    steps: &[Step],
-    path: &str,
-    continue_on_failure: bool,
-    names: &mut references::KnownNames,
-) -> Result<Option<PhasePlan>, PlanError> {
-    if steps.is_empty() {
-        return Ok(None);
-    }
-    names.start_section();
-    let (steps, groups) = step::parse_steps(steps, path, names)?;
-    Ok(Some(PhasePlan {
-        name: name.into(),
-        when: None,
-        finally: false,
-        timeout: None,
-        retry: None,
-        steps,
-        groups,
-        continue_on_failure,
-        rules: names.rules.clone(),
-    }))
-}
-
-fn parse_phases(phases: &[Phase], names: &mut references::KnownNames) -> Result<Vec<PhasePlan>, PlanError> {
-    names.start_section();
-    references::check_unique("spec.phases", phases.iter().map(|phase| phase.name.as_str()))?;
-    if let Some(index) = phases.windows(2).position(|pair| pair[0].finally && !pair[1].finally) {
-        let path = format!("spec.phases[{index}].finally");
-        return Err(PlanError::new(path, "phases with finally must be the last ones"));
-    }
-    if phases.first().is_some_and(|first| first.finally) {
-        return Err(PlanError::new("spec.phases[0].finally", "at least one phase without finally is required"));
-    }
-    phases
-        .iter()
-        .enumerate()
-        .map(|(index, phase)| {
-            let path = format!("spec.phases[{index}]");
-            if [SETUP, CLEANUP].contains(&phase.name.as_str()) {
-                return Err(PlanError::new(
-                    format!("{path}.name"),
-                    "setup and cleanup are reserved for spec.setup and spec.cleanup; use another name",
-                ));
-            }
-            parse_phase(phase, &path, names)
-        })
-        .collect()
-}
-
-fn parse_phase(phase: &Phase, path: &str, names: &mut references::KnownNames) -> Result<PhasePlan, PlanError> {
-    let Phase { name, when, finally, timeout, retry, steps } = phase;
-    let when = when.as_deref().map(|when| names.parse_when(when, path)).transpose()?;
-    let (steps, groups) = step::parse_steps(steps, &format!("{path}.steps"), names)?;
-    names.add_phase(name);
-    Ok(PhasePlan {
-        name: name.clone(),
-        when,
-        finally: *finally,
-        timeout: *timeout,
-        retry: retry.as_deref().map(|retry| parse_retry(retry, &format!("{path}.retry"), names)).transpose()?,
-        steps,
-        groups,
-        continue_on_failure: *finally,
-        rules: names.rules.clone(),
-    })
 }
 
 fn parse_monitors(monitors: &[Monitor], names: &references::KnownNames) -> Result<Vec<MonitorPlan>, PlanError> {

@@ -5,7 +5,10 @@ use std::fmt::Write;
 use sha2::{Digest, Sha256};
 
 use crate::StepKey;
-use soak_api::checkpoint::{RunState, SectionKind, TrackedObject};
+use soak_api::{
+    RunState,
+    checkpoint::{SectionKind, TrackedObject},
+};
 
 /// Maximum length of a pod name that is also a host name.
 const MAX_NAME_LENGTH: usize = 63;

@@ -8,8 +8,8 @@ use sha2::{Digest, Sha256};
 
 use crate::{Plan, StepKey};
 use soak_api::{
-    SoakRun,
-    checkpoint::{RunState, SectionKind, SectionStatus, StepState, StepStatus},
+    RunState, SoakRun,
+    checkpoint::{SectionKind, SectionStatus, StepState, StepStatus},
 };
 use soak_expr::{ExprError, Quoted, Scope};
 

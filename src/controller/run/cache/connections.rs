@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 
-use soak_api::checkpoint::{TrackedObject, is_same_cluster};
+use soak_api::checkpoint::{ClusterObservation, TrackedObject, is_same_cluster};
 use soak_net::cluster::{
     Cluster, RunRef,
     client::Account,
-    connections::{Clusters, ConnectionHealth, KubeconfigRef, RemoteLease, RunClusters},
+    connections::{Clusters, KubeconfigRef, RemoteLease, RunClusters},
 };
 use soak_plan::{Plan, run::ClusterPlan};
 
@@ -85,11 +85,8 @@ impl Connections {
 
     /// Returns whether the health of a connection has changed since the last call.
     pub fn update_health(&self, clusters: &RunClusters) -> bool {
-        let health: Vec<_> = clusters
-            .remote_clusters
-            .values()
-            .map(|(_, health)| (health.is_reachable, health.message.clone()))
-            .collect();
+        let health: Vec<_> =
+            clusters.remote_clusters.values().map(|(_, health)| (health.reachable, health.message.clone())).collect();
         let mut state = self.0.lock();
         let has_changed = state.last_health != health;
         state.last_health = health;
@@ -100,7 +97,7 @@ impl Connections {
     pub fn clusters(&self, clusters: &Clusters) -> RunClusters {
         let mut state = self.0.lock();
         let remotes = state.leases.iter().map(|(name, lease)| (name.clone(), (lease.cluster(), lease.health())));
-        let remotes: BTreeMap<String, (Option<Cluster>, ConnectionHealth)> = remotes.collect();
+        let remotes: BTreeMap<String, (Option<Cluster>, ClusterObservation)> = remotes.collect();
         let mut former = std::mem::take(&mut state.used_clusters);
         for cluster in remotes.values().filter_map(|(cluster, _)| cluster.as_ref()) {
             let identity = cluster.identity.to_string();

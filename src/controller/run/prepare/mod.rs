@@ -6,3 +6,4 @@ pub(crate) mod baseline;
 pub(crate) mod definitions;
 pub(crate) mod plans;
 pub(crate) mod template;
+pub(crate) mod validation;

@@ -6,3 +6,4 @@ pub(crate) mod provenance;
 pub(crate) mod records;
 pub(crate) mod redaction;
 pub(crate) mod stores;
+pub(crate) mod summary;

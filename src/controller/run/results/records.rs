@@ -1,107 +1,34 @@
-//! Tasks that validate the spec and store the records of sections and runs.
+//! Tasks that store, upload and delete the records of sections.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use chrono::SubsecRound;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Resource};
 use tokio::time::timeout;
-use tracing::{info, warn};
+use tracing::warn;
 
-use super::{provenance, redaction};
+use super::provenance;
 use crate::controller::run::{
     cache::{TaskOutput, TaskResult},
     context::{self, TaskContext, run_identity},
     files::{artifacts, logs},
-    monitors, notifications,
-    prepare::baseline,
+    monitors,
 };
-use soak_actions::steps;
-use soak_analysis::{Sketch, load::Histogram};
 use soak_api::{
-    Reason,
-    checkpoint::{self, Failure, PendingRecord, RunState},
+    RunState,
+    checkpoint::{self, PendingRecord},
     names::event,
-    records::{
-        CycleRecord, Environment, LoadRecord, MetricSummary, RunRef, SectionSummary, SnapshotTrigger, SuccessRate,
-        SummaryRecord, Verdict,
-    },
+    records::{CycleRecord, Environment, RunRef, SnapshotTrigger},
     text,
 };
-use soak_limits::clock;
-use soak_plan::{ObjectEvent, ObjectEventType, RecordObservation, Validation};
-use soak_store::{ConfigMapRecord, ObjectStoreClient, RecordPart, RecordStore, StoreError, Stored, StoredRecord};
+use soak_plan::{ObjectEvent, ObjectEventType, RecordObservation};
+use soak_store::{ConfigMapRecord, ObjectStoreClient, RecordPart, StoreError, StoredRecord};
 
 /// Maximum time for which an uploaded record waits for the logs and artifacts that it lists. The upload is retried
 /// afterwards.
 const ATTACHMENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum time for which the deletion of old logs and artifacts delays the next section.
 const DELETION_TIMEOUT: Duration = Duration::from_mins(1);
-/// Maximum time to store the summary, plus one second for each cycle. A hostile object store can list any number of records.
-const SUMMARY_TIMEOUT: Duration = Duration::from_mins(10);
-
-/// Validates the spec with server-side dry runs, unless the same spec and service account were validated recently. If
-/// the spec is valid, stores the provenance of the run.
-pub async fn validate(task_ctx: &TaskContext) -> Validation {
-    let result = validate_spec(task_ctx).await;
-    let result = match &task_ctx.plan.criteria.baseline {
-        Some(spec) if result == Validation::Accepted => Box::pin(baseline::load(task_ctx, spec)).await,
-        _ => result,
-    };
-    if matches!(result, Validation::Invalid { .. } | Validation::NotYet { .. }) || task_ctx.run.spec.dry_run {
-        return result;
-    }
-    match provenance::store_start(task_ctx).await {
-        Ok(()) => result,
-        Err(error) => Validation::NotYet {
-            reason: Reason::InfrastructureError,
-            message: format!("failed to store the provenance of the run: {error}"),
-        },
-    }
-}
-
-async fn validate_spec(task_ctx: &TaskContext) -> Validation {
-    let TaskContext { ctx, plan, run, .. } = task_ctx;
-    let identity = run_identity(run);
-    // The redactor must exist before the first observation, so that no observation contains the value of a Secret.
-    redaction::load(ctx, run).await;
-    let status = run.status.clone().unwrap_or_default();
-    let scope = soak_plan::scope(plan, run, &status);
-    let clusters = ctx.caches.get(&identity.uid).connections.clusters(&ctx.controller.clusters);
-    let key = (plan.digest.clone(), identity.account());
-    // The result of a dry run must reflect the current state of the cluster.
-    if !run.spec.dry_run && ctx.accepted_specs.contains(&key) {
-        return Validation::Accepted;
-    }
-    let mut result = steps::validate(plan, &identity, &scope, &clusters, &ctx.step_settings).await;
-    if result == Validation::Accepted {
-        let scope = soak_engine::monitor::scope(plan, run, status.attempt);
-        result = soak_actions::monitors::validate(plan, &identity.account(), &scope, &clusters).await;
-    }
-    if result == Validation::Accepted
-        && let Err(error) = check_object_store(task_ctx, &status).await
-    {
-        ctx.stores.invalidate(run);
-        return Validation::NotYet { reason: Reason::StoreUnavailable, message: error.to_string() };
-    }
-    if result == Validation::Accepted
-        && let Err(failure) = notifications::check(ctx, run).await
-    {
-        return Validation::NotYet { reason: failure.reason, message: failure.message };
-    }
-    if result == Validation::Accepted {
-        ctx.accepted_specs.insert(key);
-    }
-    result
-}
-
-/// Checks that the object store is reachable and accepts the credentials.
-async fn check_object_store(task_ctx: &TaskContext, status: &RunState) -> Result<(), StoreError> {
-    match object_store(task_ctx).await? {
-        Some(objects) => objects.check_access(&run_ref(task_ctx, status)).await,
-        None => Ok(()),
-    }
-}
 
 pub async fn object_store(task_ctx: &TaskContext) -> Result<Option<Arc<ObjectStoreClient>>, StoreError> {
     task_ctx.ctx.stores.object_store(task_ctx.ctx.controller.clusters.operator_cluster(), &task_ctx.run).await
@@ -132,7 +59,7 @@ pub async fn store_record(task_ctx: &TaskContext) -> TaskResult {
 
 /// Deletes the logs and artifacts that exceed `maxBytesPerRun`. While the size of the earlier files is known and there is enough space, only
 /// the files of the section `added` are listed. After a failure, the next call continues the deletion.
-async fn limit_step_files(task_ctx: &TaskContext, objects: &ObjectStoreClient, added: Option<RecordPart>) {
+pub(super) async fn limit_step_files(task_ctx: &TaskContext, objects: &ObjectStoreClient, added: Option<RecordPart>) {
     let limit = task_ctx.run.spec.results.object_store.as_ref().and_then(|store| store.max_bytes_per_run);
     let (Some(limit), Some(status)) = (limit, &task_ctx.run.status) else { return };
     let run = run_ref(task_ctx, status);
@@ -289,113 +216,8 @@ async fn section_record(
     Some((key, Ok((&record).into())))
 }
 
-/// Stores the summary of the run.
-pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
-    let status = task_ctx.run.status.clone().unwrap_or_default();
-    let figures = soak_engine::summarize(&task_ctx.plan, &status);
-    let soak_engine::FinalStatus { phase, reason, message } = soak_engine::final_status(&status);
-    let finished_at = clock::now().trunc_subsecs(3);
-    let start = provenance::load_start(task_ctx).await.unwrap_or_default();
-    let end = provenance::take_snapshot(task_ctx, SnapshotTrigger::End).await;
-    let section = |failure: Option<Failure>| SectionSummary {
-        outcome: if failure.is_some() { checkpoint::Outcome::Failed } else { checkpoint::Outcome::Succeeded },
-        failure,
-    };
-    let share = |(rate, lower, upper)| SuccessRate { rate, lower, upper, confidence: figures.confidence };
-    let partial = SummaryRecord::from_status(run_ref(task_ctx, &status), &status);
-    let latencies =
-        partial.loads.iter().flat_map(LoadRecord::metrics).filter_map(|(name, it)| latency_summary(&name, &it.latency));
-    let metrics = figures.metrics.iter().filter_map(|(name, sketch)| metric_summary(name, sketch));
-    let record = SummaryRecord {
-        verdict: Verdict { phase, reason, message },
-        finished_at: Some(finished_at),
-        seconds: status.started_at.map(|started| (finished_at - started).as_seconds_f64().max(0.0)),
-        success_rate: figures.success(),
-        success_rate_without_transient: figures.without_transient.map(share),
-        metrics: metrics.chain(latencies).collect(),
-        recent_cycles: status.recent_cycles.clone(),
-        setup: task_ctx.plan.setup.as_ref().and_then(|_| setup_summary(&status)),
-        cleanup: task_ctx
-            .plan
-            .cleanup
-            .as_ref()
-            .filter(|_| status.cleanup_completed)
-            .map(|_| section(status.cleanup_failure.clone())),
-        provenance: Some(start.manifest).filter(|manifest| !manifest.spec_digest.is_empty()),
-        snapshots: start.snapshot.into_iter().chain(end).collect(),
-        alerts: monitors::latest_alerts(&status),
-        monitors: monitors::run_samples(&task_ctx.plan, &status, &monitor_observations(task_ctx)),
-        environment: comparable_environment(task_ctx).await,
-        ..partial
-    };
-    let limit = SUMMARY_TIMEOUT + Duration::from_secs(record.cycles.completed.into());
-    let timed_out = |_| Err(StoreError::Transient(format!("failed to store the summary within {} s", limit.as_secs())));
-    let observation = match timeout(limit, store_summary_record(task_ctx, &record)).await.unwrap_or_else(timed_out) {
-        Ok(stored) => RecordObservation::Stored { digest: stored.digest },
-        Err(error) => storage_failure(&error),
-    };
-    task_result(observation, TaskOutput::Summary)
-}
-
-fn monitor_observations(task_ctx: &TaskContext) -> BTreeMap<String, soak_plan::monitor::MonitorObservation> {
+pub(super) fn monitor_observations(task_ctx: &TaskContext) -> BTreeMap<String, soak_plan::monitor::MonitorObservation> {
     task_ctx.ctx.caches.get(task_ctx.run.metadata.uid.as_deref().unwrap_or_default()).monitor_observations()
-}
-
-/// Stores the summary. In an object store, also updates the index and deletes old runs.
-async fn store_summary_record(task_ctx: &TaskContext, summary: &SummaryRecord) -> Result<Stored, StoreError> {
-    let Some(objects) = object_store(task_ctx).await? else {
-        return task_ctx.ctx.stores.config_maps.put(&summary.into()).await;
-    };
-    let run = &summary.run;
-    // If an earlier process has not counted a record, its ConfigMap still exists.
-    let config_maps = &task_ctx.ctx.stores.config_maps;
-    let pending = task_ctx.run.status.iter().flat_map(|status| &status.records.pending_upload);
-    let pending: Vec<_> = pending.map(|it| RecordPart::from((it.record.section, it.record.cycle))).collect();
-    for part in config_maps.list(run).await? {
-        if part != RecordPart::Summary && !pending.contains(&part) {
-            config_maps.remove(run, part).await?;
-        }
-    }
-    objects.check_complete(run, &required_records(summary)).await?;
-    limit_step_files(task_ctx, &objects, None).await;
-    let stored = objects.put(&summary.into()).await?;
-    objects.write_series(run).await?;
-    objects.write_run_log(run).await?;
-    objects.write_index(run, clock::now()).await?;
-    let retention = task_ctx.run.spec.results.object_store.as_ref().and_then(|store| store.retention.as_ref());
-    if let Some(retention) = retention {
-        // Otherwise, failed runs would displace the last successful one, and their regression would become the next baseline.
-        let uses_last_runs = task_ctx.plan.criteria.baseline.as_ref().is_some_and(|it| it.last_runs.is_some());
-        let checks = task_ctx.run.status.as_ref().and_then(|status| status.checks.as_ref()).filter(|_| uses_last_runs);
-        let baseline = checks.map_or(&[][..], |checks| &checks.baseline.runs);
-        match objects.delete_expired(run, baseline, retention, clock::now()).await {
-            Ok(0) => {}
-            Ok(count) => info!(count, "deleted old runs from the object store"),
-            // The next run that finishes tries this again.
-            Err(error) => warn!(%error, "failed to delete old runs from the object store"),
-        }
-    }
-    Ok(stored)
-}
-
-/// Returns the records on which the verdict is based. Only an unsuccessful run can have no records of the setup and the
-/// cleanup.
-fn required_records(summary: &SummaryRecord) -> Vec<RecordPart> {
-    let succeeded = summary.verdict.phase == checkpoint::RunPhase::Succeeded;
-    let setup = summary.setup.iter().filter(|_| succeeded).map(|_| RecordPart::Setup);
-    let cleanup = summary.cleanup.iter().filter(|_| succeeded).map(|_| RecordPart::Cleanup);
-    setup.chain((1..=summary.cycles.completed).map(RecordPart::Cycle)).chain(cleanup).collect()
-}
-
-/// Returns the summary of the setup if it has finished.
-fn setup_summary(status: &RunState) -> Option<SectionSummary> {
-    if status.setup_completed {
-        return Some(SectionSummary { outcome: checkpoint::Outcome::Succeeded, failure: None });
-    }
-    let termination = status.termination.as_ref().filter(|termination| termination.reason == Reason::SetupFailed)?;
-    let failure =
-        Failure { reason: termination.reason.clone(), message: termination.message.clone(), ..Failure::default() };
-    Some(SectionSummary { outcome: checkpoint::Outcome::Failed, failure: Some(failure) })
 }
 
 /// Deletes the records of these cycles.
@@ -437,12 +259,15 @@ async fn put_record(
     }
 }
 
-fn storage_failure(error: &StoreError) -> RecordObservation {
+pub(super) fn storage_failure(error: &StoreError) -> RecordObservation {
     warn!(%error, "failed to store a record; retrying");
     RecordObservation::Failing { message: error.to_string() }
 }
 
-fn task_result(observation: RecordObservation, output: impl FnOnce(RecordObservation) -> TaskOutput) -> TaskResult {
+pub(super) fn task_result(
+    observation: RecordObservation,
+    output: impl FnOnce(RecordObservation) -> TaskOutput,
+) -> TaskResult {
     if observation.digest().is_some() {
         TaskResult::Reported(output(observation))
     } else {
@@ -450,29 +275,7 @@ fn task_result(observation: RecordObservation, output: impl FnOnce(RecordObserva
     }
 }
 
-fn metric_summary(name: &str, sketch: &Sketch) -> Option<MetricSummary> {
-    Some(MetricSummary {
-        name: name.to_owned(),
-        count: sketch.count(),
-        mean: sketch.mean()?,
-        min: sketch.min()?,
-        max: sketch.max()?,
-        p50: sketch.quantile(0.5)?,
-        p90: sketch.quantile(0.9)?,
-        p95: sketch.quantile(0.95)?,
-        p99: sketch.quantile(0.99)?,
-        relative_error: sketch.relative_error(),
-    })
-}
-
-fn latency_summary(requests: &str, latency: &Histogram) -> Option<MetricSummary> {
-    let [min, p50, p90, p95, p99, max] =
-        [0.0, 0.5, 0.9, 0.95, 0.99, 1.0].map(|q| latency.quantile(q).unwrap_or_default());
-    let (name, count, mean) = (format!("{requests}.latency"), latency.count(), latency.mean()?);
-    Some(MetricSummary { name, count, mean, min, max, p50, p90, p95, p99, relative_error: Histogram::ERROR })
-}
-
-fn run_ref(task_ctx: &TaskContext, status: &RunState) -> RunRef {
+pub(crate) fn run_ref(task_ctx: &TaskContext, status: &RunState) -> RunRef {
     context::run_ref(&task_ctx.run, status.attempt)
 }
 

@@ -1,4 +1,6 @@
 //! Checks whether a fault has its effect, and whether the system has recovered from it.
+//!
+//! This folder may use the context of a fault. It changes nothing in a cluster.
 
 pub(crate) mod probe;
 pub(crate) mod shutdown;

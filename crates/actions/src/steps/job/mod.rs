@@ -1,4 +1,6 @@
 //! `job`: creates a Job, for steps that need completions, parallelism or a pod failure policy.
+//!
+//! This folder may use the context of a step, [`objects`](super::objects) and [`pod`](super::pod).
 
 pub(crate) mod pods;
 
@@ -37,7 +39,7 @@ use soak_net::cluster::{
     error::{ApiFailure, Class},
     kinds::uid,
 };
-use soak_plan::protocol::observations::{StepObservation, StepResult};
+use soak_plan::{StepObservation, StepResult};
 
 pub(super) fn manifest(ctx: &StepContext<'_>, step: &JobStep) -> Result<Value, StepResult> {
     let JobStep { cluster: _, metadata, spec } = step;

@@ -30,7 +30,7 @@ use soak_net::cluster::{
     kinds::uid,
     pages::Pages,
 };
-use soak_plan::protocol::observations::StepResult;
+use soak_plan::StepResult;
 
 /// Maximum number of pods in each phase that are read.
 const MAX_LISTED: usize = 128;

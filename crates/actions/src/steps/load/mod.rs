@@ -1,4 +1,6 @@
 //! `load` steps and `spec.loads`. The engine decides which workers run. This module builds their pods, and [`worker`] follows each one.
+//!
+//! This folder may use [`pod`](super::pod) and `soak-load`.
 
 mod config;
 mod manifest;
@@ -15,7 +17,7 @@ use super::{
 };
 use soak_api::spec::step::{LoadStep, ResourceRef};
 use soak_net::cluster::access::Permission;
-use soak_plan::protocol::observations::StepObservation;
+use soak_plan::StepObservation;
 
 pub use manifest::{Assignment, worker_manifest};
 pub use worker::{Supervisor, WorkerHandle};

@@ -9,7 +9,7 @@ use super::object::{ObjectClient, WriteMode};
 use crate::steps::context::{StartedStep, StepContext, StepHandle, failed_request, rejected};
 use soak_api::{Reason, names::label};
 use soak_net::cluster::error::Class;
-use soak_plan::protocol::observations::{StepObservation, StepResult};
+use soak_plan::{StepObservation, StepResult};
 
 /// Time after which a create request without a response can no longer take effect. The API server cancels writes after 34 s.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(35);

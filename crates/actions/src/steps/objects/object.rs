@@ -16,10 +16,7 @@ use soak_net::cluster::{
     kinds::group_version_kind,
     watches::{Lease, Lookup},
 };
-use soak_plan::{
-    explain_missing_output,
-    protocol::observations::{StepObservation, StepResult},
-};
+use soak_plan::{StepObservation, StepResult, explain_missing_output};
 
 pub(crate) use soak_net::cluster::object::{ObjectClient, PatchKind, WriteMode, is_path_segment};
 

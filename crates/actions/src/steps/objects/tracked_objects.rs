@@ -9,8 +9,8 @@ use crate::steps::{
     context::RunIdentity,
 };
 use soak_api::{
-    Reason,
-    checkpoint::{MAX_UNREVERTED_INJECTIONS, RunState, TrackedObject},
+    Reason, RunState,
+    checkpoint::{MAX_UNREVERTED_INJECTIONS, TrackedObject},
     names::label,
 };
 use soak_net::cluster::{

@@ -1,4 +1,6 @@
 //! `pod`: runs one pod per attempt. A watch that all runs share observes the pods.
+//!
+//! This folder may use the context of a step and [`objects`](super::objects).
 
 pub(crate) mod artifacts;
 pub(crate) mod manifest;
@@ -37,7 +39,7 @@ use soak_net::cluster::{
     error::{ApiFailure, Class},
     pods::PodSummary,
 };
-use soak_plan::protocol::observations::{PodObservation, StepKey, StepObservation, StepResult};
+use soak_plan::{PodObservation, StepKey, StepObservation, StepResult};
 
 /// Time after a request to stop, in addition to the pod's grace period, after which the pod is deleted. Its node may be lost.
 const STOP_TIMEOUT: TimeDelta = TimeDelta::seconds(60);

@@ -5,7 +5,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::outputs_file;
 use soak_api::{Reason, checkpoint::OutputValue};
 use soak_net::cluster::pods::{ContainerState, ContainerSummary, PodSummary};
-use soak_plan::protocol::observations::{StepObservation, StepResult};
+use soak_plan::{StepObservation, StepResult};
 
 /// Time after the start of the pod from which an image that can't be pulled fails the step.
 const PULL_GRACE: TimeDelta = TimeDelta::seconds(30);

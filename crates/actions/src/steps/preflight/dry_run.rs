@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::steps::objects::object::{ObjectClient, ObjectError, PatchKind, WriteMode};
 use soak_net::cluster::error::ApiFailure;
-use soak_plan::protocol::observations::StepResult;
+use soak_plan::StepResult;
 
 /// Reason why a dry run did not succeed.
 pub(crate) enum DryRunError {

@@ -27,10 +27,7 @@ use soak_net::cluster::{
     error::{ApiFailure, Class},
     kinds::{group_version_kind, may_be_custom},
 };
-use soak_plan::{
-    protocol::observations::{StepKey, Validation},
-    run::{Plan, StepPlan},
-};
+use soak_plan::{Plan, StepKey, Validation, run::StepPlan};
 
 /// Maximum number of concurrent dry runs.
 const CONCURRENCY: usize = 4;
@@ -60,7 +57,7 @@ async fn run_checks(
 ) -> Result<(), Validation> {
     check_service_account(&clusters.operator_cluster, run).await?;
     for (cluster_name, (_, health)) in &clusters.remote_clusters {
-        if !health.is_reachable {
+        if !health.reachable {
             return Err(retry_later(Reason::ClusterUnreachable, format!("cluster {cluster_name}: {}", health.message)));
         }
     }
@@ -315,7 +312,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use soak_net::cluster::{OnWatchFailure, Wake, connections::ConnectionHealth};
+    use soak_net::cluster::{OnWatchFailure, Wake};
+    use soak_plan::ClusterObservation;
 
     /// Returns a cluster without the kind `X`, and the paths of all requests to it.
     fn cluster(identity: &str) -> (Cluster, Arc<Mutex<Vec<String>>>) {
@@ -359,7 +357,7 @@ mod tests {
         let plan = Plan::parse(&serde_json::from_value(spec).unwrap()).unwrap();
         let (mut operator_cluster, paths) = cluster("operator");
         operator_cluster.is_remote = false;
-        let health = ConnectionHealth { is_reachable: true, ..ConnectionHealth::default() };
+        let health = ClusterObservation { reachable: true, ..ClusterObservation::default() };
         let clusters = RunClusters {
             operator_cluster,
             operator_cluster_names: BTreeSet::new(),

@@ -1,4 +1,6 @@
 //! Fault kinds, with one file per kind and a list of all kinds.
+//!
+//! This folder may use the other specs, but no status.
 
 mod body;
 mod delete;

@@ -1,6 +1,8 @@
 //! Step kinds, with one file per kind and a list of all kinds.
 //!
 //! Strings can contain CEL expressions in `${...}`. Conditions are CEL expressions without `${...}` (see docs/reference/expressions.md).
+//!
+//! This folder may use the other specs, but no status.
 
 mod apply;
 mod artifacts;

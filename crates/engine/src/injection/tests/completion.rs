@@ -1,7 +1,7 @@
 //! Tests of the start and of early ends of injections.
 
 use super::{messages::journal_entries, *};
-use crate::injection::{STEP_CHECK_INTERVAL, decide};
+use crate::injection::{decide, pending::STEP_CHECK_INTERVAL};
 use soak_api::{
     ConditionStatus,
     checkpoint::StepState,

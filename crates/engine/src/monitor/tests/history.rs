@@ -1,6 +1,8 @@
 //! Tests of samples and resolved alerts in the status.
 
 use super::*;
+use crate::monitor::samples::{pod_series, run_series};
+use soak_api::checkpoint::RECENT_ALERTS;
 
 fn alert(name: &str, state: AlertState, policy: &str) -> Alert {
     serde_json::from_value(json!({

@@ -15,7 +15,7 @@ use crate::tests::{
 };
 use soak_api::{checkpoint::RunPhase, spec::monitor::Monitor};
 use soak_plan::{
-    Observations,
+    Effect, Observations,
     monitor::{MonitorError, Subject, SubjectEvaluation, evaluate, parse},
 };
 

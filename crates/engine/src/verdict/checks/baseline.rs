@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use soak_api::{
-    Reason, SoakRun,
-    checkpoint::{BaselineData, Origin, RunState, is_same_cluster},
+    Reason, RunState, SoakRun,
+    checkpoint::{BaselineData, Origin, is_same_cluster},
     records::{Environment, Measurement, SummaryRecord},
     spec::{
         criteria::{Difference, Statistic},

@@ -9,7 +9,8 @@ use super::{
 use crate::{Context, monitor, verdict::DEFAULT_CONFIDENCE};
 use soak_analysis::{Baseline, Goal, Measurement, Range, Samples, Verdict, load::Histogram};
 use soak_api::{
-    checkpoint::{CheckResult, CheckStatus, ChecksState, Evidence, Origin, Outcome, RunState},
+    RunState,
+    checkpoint::{CheckResult, CheckStatus, ChecksState, Evidence, Origin, Outcome},
     format,
     spec::{criteria::Statistic, step::InjectStep},
     text,

@@ -2,6 +2,8 @@
 //!
 //! After each cycle, [`collect`] adds the new samples to the status, and [`evaluate`] updates the results. [`baseline`] reads the summaries
 //! of earlier runs before the run starts.
+//!
+//! This folder may use `soak-analysis`, and the samples of monitors and loads.
 
 pub mod baseline;
 mod collect;
@@ -16,9 +18,9 @@ use chrono::{DateTime, Utc};
 use crate::{Context, loads, monitor};
 use collect::CheckSamples;
 use soak_api::{
+    RunState,
     checkpoint::{
-        CheckResult, CheckStatus, ChecksState, Evidence, LoadResults, Outcome, ProvisionalSamples, RunState,
-        SectionStatus,
+        CheckResult, CheckStatus, ChecksState, Evidence, LoadResults, Outcome, ProvisionalSamples, SectionStatus,
     },
     records::Measurement,
     spec::criteria::Statistic,

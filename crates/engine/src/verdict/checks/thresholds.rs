@@ -2,7 +2,8 @@
 
 use soak_analysis::load::{Judgment, Threshold};
 use soak_api::{
-    checkpoint::{CheckResult, CheckStatus, Evidence, LoadStatus, Outcome, RunState},
+    RunState,
+    checkpoint::{CheckResult, CheckStatus, Evidence, LoadStatus, Outcome},
     format,
 };
 

@@ -1,4 +1,6 @@
 //! Shared watches of the objects for which steps wait. Each watch uses the permissions of one service account.
+//!
+//! This folder may use the clients and the kinds of a cluster.
 
 mod assumed;
 mod cached_object;

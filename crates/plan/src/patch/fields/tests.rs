@@ -6,6 +6,7 @@ use super::{
     super::merge::{revert_items, revert_keyed_items, revert_values},
     *,
 };
+use serde_json::json;
 
 fn deployment() -> Value {
     json!({

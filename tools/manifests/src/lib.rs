@@ -1,14 +1,16 @@
-//! Admission policy that validates the specs of runs, and prevents changes of the specs of runs and injections.
+//! Objects that install the API: the CRDs, and the admission policy that validates the specs of runs and prevents changes of specs.
 //!
 //! The API server would also evaluate validation rules of the schema for each write of a status or a finalizer. The policy evaluates only
 //! new and changed specs.
+//!
+//! This crate may use `soak-api`. `cargo xtask generate` and the tests use it, but the product doesn't.
 
 use std::collections::BTreeSet;
 
 use kube::{CustomResourceExt, Resource};
 use serde_json::{Value, json};
 
-use super::{FailureInjection, SoakRun, names::GROUP};
+use soak_api::{FailureInjection, SoakRun, names::GROUP};
 
 /// Fields of a spec that can be changed at any time. If `rerunToken` changes, all other fields can change too.
 const CHANGEABLE: [&str; 5] = ["abort", "rerunToken", "resumeToken", "suspend", "ttlAfterFinished"];
@@ -17,6 +19,13 @@ const CHANGEABLE: [&str; 5] = ["abort", "rerunToken", "resumeToken", "suspend", 
 const RULES: &str = "x-kubernetes-validations";
 /// Maximum length of the message about an invalid spec. The API server would replace a much longer one.
 const MAX_MESSAGE: usize = 2_048;
+
+/// Returns the custom resource definitions to install. The CEL rules of runs are in the [`admission`] policy instead.
+pub fn crds() -> Vec<Value> {
+    let mut crds = soak_api::crds();
+    remove_rules(&mut crds[0]);
+    crds
+}
 
 /// Returns the admission policy for runs and injections and its binding. Both have the name of the runs' CRD.
 ///
@@ -36,7 +45,7 @@ pub fn admission() -> [Value; 2] {
     );
     let rerun = |object: &str| value(object, "'rerunToken'");
     // Each expression has its own limit of cost, so the sections with steps get separate variables.
-    let spec = &crate::crds_with_rules()[0]["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
+    let spec = &soak_api::crds()[0]["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let mut problems = problems(spec, "object.spec", "'spec'", 0);
     let mut variables = vec![json!({"name": "changed", "expression": changed})];
     for (number, expression) in problems.iter_mut().enumerate() {
@@ -109,7 +118,7 @@ fn problems(schema: &Value, value: &str, path: &str, depth: usize) -> Vec<String
         let nested =
             self::problems(items, &item, &format!("{path} + '[' + string({index}) + ']'"), depth + 1).join(" + ");
         // The CEL of older API servers has no loop with an index.
-        let indexes = format!("{}.filter({index}, {index} < size({value}))", Value::from_iter(0..count));
+        let indexes = format!("{}.filter({index}, {index} < size({value}))", (0..count).collect::<Value>());
         let each = format!("{indexes}.map({index}, [{value}[{index}]].map({item}, {nested})[0]).join('')");
         problems.extend((!nested.is_empty()).then_some(each));
     }
@@ -117,7 +126,7 @@ fn problems(schema: &Value, value: &str, path: &str, depth: usize) -> Vec<String
 }
 
 /// Removes the CEL rules from a schema.
-pub(crate) fn remove_rules(schema: &mut Value) {
+fn remove_rules(schema: &mut Value) {
     match schema {
         Value::Object(fields) => {
             fields.remove(RULES);
@@ -149,7 +158,7 @@ mod tests {
     fn policy_has_each_rule_that_crd_lacks() {
         let count = |value: &Value, text: &str| value.to_string().matches(text).count();
         assert_eq!(count(&crate::crds()[0], RULES), 0);
-        assert_eq!(count(&admission()[0], "? '; spec"), count(&crate::crds_with_rules()[0], r#""rule":"#));
+        assert_eq!(count(&admission()[0], "? '; spec"), count(&soak_api::crds()[0], r#""rule":"#));
     }
 
     #[test]

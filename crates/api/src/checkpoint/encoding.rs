@@ -1,0 +1,82 @@
+//! Encoding of the state of a run as one compressed string with a version.
+
+use std::io::{BufWriter, Read};
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
+
+use super::{LoadStatus, RunState};
+
+/// Version of the checkpoint that this release writes. Increase it if an older release can't continue from a new checkpoint.
+const VERSION: u32 = 1;
+
+/// Maximum length of a checkpoint in bytes.
+pub(crate) const MAX_BYTES: usize = 512 * 1024;
+
+/// Maximum size of the decompressed state in bytes.
+const MAX_STATE_BYTES: u64 = 8 << 20;
+
+/// Reason why the state of a run can't be restored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CheckpointError {
+    /// A newer version of the operator has written the checkpoint, which is kept as it is.
+    Newer(String),
+    /// The checkpoint is missing or damaged.
+    Unreadable,
+}
+
+/// Returns the checkpoint of a state. If it is too long, provisional samples, messages of earlier attempts, and details of failed
+/// pods and of loads are omitted.
+pub(crate) fn write(status: &RunState) -> serde_json::Result<String> {
+    let text = encode(status)?;
+    if text.len() <= MAX_BYTES {
+        return Ok(text);
+    }
+    let mut short = status.clone();
+    short.checks.iter_mut().for_each(|checks| checks.provisional_samples.clear());
+    let phases = short.current_section.iter_mut().flat_map(|section| &mut section.phases);
+    for step in phases.flat_map(|phase| &mut phase.steps) {
+        step.previous_attempts.iter_mut().for_each(|past| past.message.clear());
+        if let Some(pods) = &mut step.failed_pods {
+            let last =
+                pods.failures.pop().map(|last| crate::checkpoint::PreviousAttempt { message: String::new(), ..last });
+            **pods = crate::checkpoint::FailedPods {
+                failures: last.into_iter().collect(),
+                ..crate::checkpoint::FailedPods::default()
+            };
+        }
+    }
+    let text = encode(&short)?;
+    if text.len() <= MAX_BYTES {
+        return Ok(text);
+    }
+    short.loads.iter_mut().for_each(LoadStatus::drop_details);
+    short
+        .current_section
+        .iter_mut()
+        .flat_map(|section| section.loads.iter_mut().flatten())
+        .for_each(|it| it.by_name.clear());
+    encode(&short)
+}
+
+fn encode(status: &RunState) -> serde_json::Result<String> {
+    // Each write to the encoder is expensive, and the serializer writes a few bytes at a time.
+    let mut buffer = BufWriter::new(DeflateEncoder::new(Vec::new(), Compression::fast()));
+    RunState::serialize(status, &mut serde_json::Serializer::new(&mut buffer))?;
+    let encoder = buffer.into_inner().map_err(|error| serde_json::Error::io(error.into_error()))?;
+    let bytes = encoder.finish().map_err(serde_json::Error::io)?;
+    let mut text = format!("{VERSION}:");
+    STANDARD.encode_string(bytes, &mut text);
+    Ok(text)
+}
+
+pub(crate) fn read(checkpoint: &str) -> Result<RunState, CheckpointError> {
+    let (version, state) = checkpoint.split_once(':').ok_or(CheckpointError::Unreadable)?;
+    if version.parse::<u32>().is_ok_and(|version| version > VERSION) {
+        return Err(CheckpointError::Newer(checkpoint.to_owned()));
+    }
+    let bytes = STANDARD.decode(state).map_err(|_| CheckpointError::Unreadable)?;
+    let state = DeflateDecoder::new(&*bytes).take(MAX_STATE_BYTES);
+    let mut state = serde_json::Deserializer::from_reader(std::io::BufReader::new(state));
+    RunState::deserialize(&mut state).map_err(|_| CheckpointError::Unreadable)
+}

@@ -1,0 +1,126 @@
+//! Commands that control a run, wait for its verdict and write its report.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+use serde_json::Value;
+
+use super::{
+    arguments::WaitOptions,
+    get,
+    records::{read_report_records, records_from_status},
+    wait,
+};
+use crate::{
+    cluster::Cluster,
+    error::CliError,
+    output::print::{print, warn},
+    report::{self, RunRecords},
+};
+use soak_api::{Duration, Reason, RunState, checkpoint::RunPhase};
+
+/// Exit code for a run that failed.
+const FAILED: u8 = 3;
+
+/// Exit code for a run that says nothing about the system under test.
+pub(super) const NO_VERDICT: u8 = 4;
+
+/// Reasons of failed runs whose system under test did not meet its criteria.
+const VERDICT_REASONS: [Reason; 5] = [
+    Reason::CriteriaNotMet,
+    Reason::FailurePolicyExceeded,
+    Reason::AlertFiring,
+    Reason::DeadlineExceeded,
+    Reason::CleanupFailed,
+];
+
+/// Changes fields that control a run, and prints the result like kubectl.
+pub(super) async fn control(cluster: &Cluster, run: &str, spec: Value, result: &str) -> Result<ExitCode, CliError> {
+    let found = cluster.get_run(run).await?;
+    // The field would stay set, and affect the next run attempt.
+    if let Some(status) =
+        found.status.filter(|status| status.phase.is_final() && status.rerun_token == found.spec.rerun_token)
+    {
+        return Err(CliError::Finished { name: run.to_owned(), phase: status.phase.as_str() });
+    }
+    cluster.change_run(run, spec).await?;
+    print(&format!("soakrun.soak.dev/{run} {result}\n"))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Prints that a run was started. Waits for its end if the options say so.
+pub(super) async fn started(
+    cluster: &Cluster,
+    run: &str,
+    result: &str,
+    options: WaitOptions,
+) -> Result<ExitCode, CliError> {
+    let WaitOptions { wait, timeout, report, output } = options;
+    if output.is_some() {
+        return Box::pin(get::get(cluster, run, output)).await;
+    }
+    print(&format!("soakrun.soak.dev/{run} {result}\n"))?;
+    if wait || timeout.is_some() || report.is_some() {
+        return wait_for_verdict(cluster, run, timeout, report).await;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Waits for the end of a run, and returns the exit code of its verdict. Writes a report if a directory is given.
+pub(super) async fn wait_for_verdict(
+    cluster: &Cluster,
+    run: &str,
+    timeout: Option<Duration>,
+    report: Option<PathBuf>,
+) -> Result<ExitCode, CliError> {
+    let finished = wait::wait(cluster, run, timeout.map(Duration::as_std)).await;
+    if let Some(directory) = report {
+        match (read_report_records(cluster, run, None).await, &finished) {
+            (Ok(records), Ok(_)) => _ = write_report(&records, None, &directory)?,
+            // After a timeout, the report describes the cycles until now.
+            (Ok(records), Err(_)) => _ = write_report(&records, None, &directory),
+            // An outage of the store must not hide the verdict.
+            (Err(error), Ok(run)) => {
+                warn(format_args!("warning: the report contains no cycles: failed to read the records: {error}"));
+                write_report(&records_from_status(cluster, run), None, &directory)?;
+            }
+            (Err(_), Err(_)) => {}
+        }
+    }
+    Ok(ExitCode::from(verdict_code(&finished?.status.unwrap_or_default())))
+}
+
+/// Returns the exit code for a finished run.
+pub(super) fn verdict_code(status: &RunState) -> u8 {
+    match status.phase {
+        RunPhase::Succeeded => 0,
+        RunPhase::Failed if VERDICT_REASONS.contains(&status.reason) => FAILED,
+        _ => NO_VERDICT,
+    }
+}
+
+/// Writes the files of a report, and prints their paths. Returns whether the run has succeeded.
+pub(super) fn write_report(
+    records: &RunRecords,
+    baseline: Option<&RunRecords>,
+    output: &Path,
+) -> Result<bool, CliError> {
+    let report = report::create_report(records, baseline);
+    let files = report::render_files(&report, records, baseline)?;
+    let failed = |path: PathBuf| move |source| CliError::Write { path, source };
+    fs::create_dir_all(output).map_err(failed(output.to_owned()))?;
+    for (name, content) in files {
+        let path = output.join(name);
+        fs::write(&path, content).map_err(failed(path.clone()))?;
+        print(&format!("{}\n", path.display()))?;
+    }
+    // The summary of a run that failed outside of its cycles can look like a success.
+    let has_succeeded = report::has_succeeded(&report);
+    let summary = if has_succeeded { &report.summary } else { &report.verdict.message };
+    warn(format_args!("{}: {summary}", report::format::verdict(report.verdict.phase)));
+    report::format::missing_faults(&report).for_each(|warning| warn(format_args!("{warning}")));
+    Ok(has_succeeded)
+}
