@@ -11,6 +11,7 @@ const INTERVAL: Duration = Duration::from_mins(1);
 #[derive(Default)]
 pub struct LogLimit(Mutex<State>);
 
+#[derive(Default)]
 struct State {
     last_line: Option<Instant>,
     events: u64,

@@ -1,4 +1,4 @@
-//! `cargo xtask lint-text`: checks the text of the repository against the language guide, and the links of its documentation.
+//! `cargo xtask lint-text`: checks the text of the repository against a list of flagged phrases, and the links of its documentation.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
