@@ -67,11 +67,6 @@ spec:
                 maxLength: 32
                 nullable: true
                 type: string
-                x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                - message: must be longer than 0s
-                  rule: self.matches('[1-9]')
               cleanup:
                 description: Steps to run at the end of the run, even if it failed, was aborted or is being deleted. A failed step doesn't prevent the next ones.
                 items:
@@ -310,11 +305,6 @@ spec:
                           nullable: true
                           type: string
                       type: object
-                      x-kubernetes-validations:
-                      - message: exactly one of url and service is required
-                        rule: has(self.url) != has(self.service)
-                      - message: cluster requires service
-                        rule: '!has(self.cluster) || has(self.service)'
                     inject:
                       description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                       nullable: true
@@ -668,11 +658,6 @@ spec:
                                 nullable: true
                                 type: string
                             type: object
-                            x-kubernetes-validations:
-                            - message: exactly one of url and service is required
-                              rule: has(self.url) != has(self.service)
-                            - message: cluster requires service
-                              rule: '!has(self.cluster) || has(self.service)'
                           inject:
                             description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                             nullable: true
@@ -881,11 +866,6 @@ spec:
                             maxLength: 32
                             nullable: true
                             type: string
-                            x-kubernetes-validations:
-                            - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                              rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                            - message: must be longer than 0s
-                              rule: self.matches('[1-9]')
                           pod:
                             description: Pod to run. The exit code of its first container determines whether the step succeeds.
                             nullable: true
@@ -974,9 +954,6 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             type: object
-                            x-kubernetes-validations:
-                            - message: image or template is required
-                              rule: has(self.image) || has(self.template)
                           resource:
                             description: Object of any kind to create. The step waits until the object meets its success or failure condition.
                             nullable: true
@@ -1023,9 +1000,6 @@ spec:
                                 maxLength: 32
                                 nullable: true
                                 type: string
-                                x-kubernetes-validations:
-                                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                               limit:
                                 description: Maximum number of retries after the first attempt, from 1 to 100.
                                 maximum: 100.0
@@ -1098,9 +1072,6 @@ spec:
                                 description: Time to wait, such as `30s`.
                                 maxLength: 32
                                 type: string
-                                x-kubernetes-validations:
-                                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                             required:
                             - duration
                             type: object
@@ -1109,11 +1080,6 @@ spec:
                             maxLength: 32
                             nullable: true
                             type: string
-                            x-kubernetes-validations:
-                            - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                              rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                            - message: must be longer than 0s
-                              rule: self.matches('[1-9]')
                           wait:
                             description: Condition on an object to wait for.
                             nullable: true
@@ -1175,9 +1141,6 @@ spec:
                         required:
                         - name
                         type: object
-                        x-kubernetes-validations:
-                        - message: a parallel step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep
-                          rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep)].exists_one(set, set)'
                       maxItems: 16
                       minItems: 1
                       type: array
@@ -1246,11 +1209,6 @@ spec:
                       maxLength: 32
                       nullable: true
                       type: string
-                      x-kubernetes-validations:
-                      - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                        rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                      - message: must be longer than 0s
-                        rule: self.matches('[1-9]')
                     pod:
                       description: Pod to run. The exit code of its first container determines whether the step succeeds.
                       nullable: true
@@ -1339,9 +1297,6 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                       type: object
-                      x-kubernetes-validations:
-                      - message: image or template is required
-                        rule: has(self.image) || has(self.template)
                     readyCondition:
                       description: CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object exists and, for a Job, a pod is ready. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead. `pendingTimeout` limits the wait.
                       maxLength: 4096
@@ -1394,9 +1349,6 @@ spec:
                           maxLength: 32
                           nullable: true
                           type: string
-                          x-kubernetes-validations:
-                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                            rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                         limit:
                           description: Maximum number of retries after the first attempt, from 1 to 100.
                           maximum: 100.0
@@ -1469,9 +1421,6 @@ spec:
                           description: Time to wait, such as `30s`.
                           maxLength: 32
                           type: string
-                          x-kubernetes-validations:
-                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                            rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                       required:
                       - duration
                       type: object
@@ -1480,11 +1429,6 @@ spec:
                       maxLength: 32
                       nullable: true
                       type: string
-                      x-kubernetes-validations:
-                      - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                        rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                      - message: must be longer than 0s
-                        rule: self.matches('[1-9]')
                     wait:
                       description: Condition on an object to wait for.
                       nullable: true
@@ -1546,11 +1490,6 @@ spec:
                   required:
                   - name
                   type: object
-                  x-kubernetes-validations:
-                  - message: a step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep, parallel
-                    rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep), has(self.parallel)].exists_one(set, set)'
-                  - message: background must not be set for a parallel group
-                    rule: '!(has(self.background) && self.background && has(self.parallel))'
                 maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
@@ -1561,11 +1500,6 @@ spec:
                 maxLength: 32
                 nullable: true
                 type: string
-                x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                - message: must be longer than 0s
-                  rule: self.matches('[1-9]')
               clusters:
                 description: Clusters on which steps can act. If unset, steps act only on the operator's cluster.
                 items:
@@ -1608,9 +1542,6 @@ spec:
                 maxLength: 32
                 nullable: true
                 type: string
-                x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
               criteria:
                 description: Criteria that determine whether the run succeeds.
                 properties:
@@ -1810,11 +1741,6 @@ spec:
                 maxLength: 32
                 nullable: true
                 type: string
-                x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                - message: must be longer than 0s
-                  rule: self.matches('[1-9]')
               cycles:
                 description: Number of cycles to run, up to 1,000,000. `cycles` or `duration` is required. If both are set, the run ends when the first limit is reached.
                 maximum: 1000000.0
@@ -1829,11 +1755,6 @@ spec:
                 maxLength: 32
                 nullable: true
                 type: string
-                x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                - message: must be longer than 0s
-                  rule: self.matches('[1-9]')
               failurePolicy:
                 description: Conditions under which failed cycles end the run early.
                 properties:
@@ -1882,11 +1803,6 @@ spec:
                 maxLength: 32
                 nullable: true
                 type: string
-                x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                - message: must be longer than 0s
-                  rule: self.matches('[1-9]')
               injections:
                 description: Failure injections that run alongside the steps of a phase.
                 items:
@@ -1908,9 +1824,6 @@ spec:
                       maxLength: 32
                       nullable: true
                       type: string
-                      x-kubernetes-validations:
-                      - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                        rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                     name:
                       description: Name of the injection in the status and in records. No step of the phase can have the same name.
                       maxLength: 40
@@ -2027,9 +1940,6 @@ spec:
                           maxLength: 32
                           nullable: true
                           type: string
-                          x-kubernetes-validations:
-                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                            rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                         headers:
                           description: Headers of all requests.
                           items:
@@ -2223,9 +2133,6 @@ spec:
                           maxLength: 32
                           nullable: true
                           type: string
-                          x-kubernetes-validations:
-                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                            rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                         tls:
                           description: Certificates for URLs with the scheme `https`.
                           nullable: true
@@ -2548,9 +2455,6 @@ spec:
                             description: Duration of the stage. With 0s, the rate changes at once.
                             maxLength: 32
                             type: string
-                            x-kubernetes-validations:
-                            - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                              rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                           rate:
                             description: Number of requests per second at the end of the stage.
                             maximum: 10000000.0
@@ -2577,9 +2481,6 @@ spec:
                       maxLength: 32
                       nullable: true
                       type: string
-                      x-kubernetes-validations:
-                      - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                        rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                     workers:
                       description: Number of pods that share the load. Defaults to 1.
                       maximum: 256.0
@@ -2609,17 +2510,11 @@ spec:
                             maxLength: 32
                             nullable: true
                             type: string
-                            x-kubernetes-validations:
-                            - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                              rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                           keepFiringFor:
                             description: Time for which the alert continues to fire after `when` has become false. Defaults to 0s.
                             maxLength: 32
                             nullable: true
                             type: string
-                            x-kubernetes-validations:
-                            - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                              rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                           name:
                             description: Name of the alert, such as `QueueStuck`.
                             maxLength: 40
@@ -2735,19 +2630,11 @@ spec:
                           nullable: true
                           type: string
                       type: object
-                      x-kubernetes-validations:
-                      - message: exactly one of url and service is required
-                        rule: has(self.url) != has(self.service)
                     interval:
                       description: Interval between two samples, at least 1s. Defaults to 15s.
                       maxLength: 32
                       nullable: true
                       type: string
-                      x-kubernetes-validations:
-                      - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                        rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                      - message: must be at least 1s
-                        rule: duration(self.replace('d', 'h')) >= duration('1s')
                     name:
                       description: Name of the monitor.
                       maxLength: 40
@@ -2986,11 +2873,6 @@ spec:
                   required:
                   - name
                   type: object
-                  x-kubernetes-validations:
-                  - message: exactly one of resource, podHealth, podUsage, promql and http is required
-                    rule: '[has(self.resource), has(self.podHealth), has(self.podUsage), has(self.promql), has(self.http)].exists_one(it, it)'
-                  - message: cluster requires resource, podHealth, podUsage or http.service
-                    rule: '!has(self.cluster) || has(self.resource) || has(self.podHealth) || has(self.podUsage) || has(self.http) && has(self.http.service)'
                 maxItems: 16
                 type: array
                 x-kubernetes-list-map-keys:
@@ -3033,9 +2915,6 @@ spec:
                 required:
                 - secretName
                 type: object
-                x-kubernetes-validations:
-                - message: body requires the type Webhook
-                  rule: '!has(self.body) || !has(self.type) || self.type == ''Webhook'''
               parameters:
                 description: Parameters that expressions read as `params.NAME`.
                 items:
@@ -3083,9 +2962,6 @@ spec:
                           maxLength: 32
                           nullable: true
                           type: string
-                          x-kubernetes-validations:
-                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                            rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                         limit:
                           description: Maximum number of retries after the first attempt, from 1 to 100.
                           maximum: 100.0
@@ -3338,11 +3214,6 @@ spec:
                                 nullable: true
                                 type: string
                             type: object
-                            x-kubernetes-validations:
-                            - message: exactly one of url and service is required
-                              rule: has(self.url) != has(self.service)
-                            - message: cluster requires service
-                              rule: '!has(self.cluster) || has(self.service)'
                           inject:
                             description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                             nullable: true
@@ -3696,11 +3567,6 @@ spec:
                                       nullable: true
                                       type: string
                                   type: object
-                                  x-kubernetes-validations:
-                                  - message: exactly one of url and service is required
-                                    rule: has(self.url) != has(self.service)
-                                  - message: cluster requires service
-                                    rule: '!has(self.cluster) || has(self.service)'
                                 inject:
                                   description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                                   nullable: true
@@ -3909,11 +3775,6 @@ spec:
                                   maxLength: 32
                                   nullable: true
                                   type: string
-                                  x-kubernetes-validations:
-                                  - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                                    rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                                  - message: must be longer than 0s
-                                    rule: self.matches('[1-9]')
                                 pod:
                                   description: Pod to run. The exit code of its first container determines whether the step succeeds.
                                   nullable: true
@@ -4002,9 +3863,6 @@ spec:
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                   type: object
-                                  x-kubernetes-validations:
-                                  - message: image or template is required
-                                    rule: has(self.image) || has(self.template)
                                 resource:
                                   description: Object of any kind to create. The step waits until the object meets its success or failure condition.
                                   nullable: true
@@ -4051,9 +3909,6 @@ spec:
                                       maxLength: 32
                                       nullable: true
                                       type: string
-                                      x-kubernetes-validations:
-                                      - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                                        rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                                     limit:
                                       description: Maximum number of retries after the first attempt, from 1 to 100.
                                       maximum: 100.0
@@ -4126,9 +3981,6 @@ spec:
                                       description: Time to wait, such as `30s`.
                                       maxLength: 32
                                       type: string
-                                      x-kubernetes-validations:
-                                      - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                                        rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                                   required:
                                   - duration
                                   type: object
@@ -4137,11 +3989,6 @@ spec:
                                   maxLength: 32
                                   nullable: true
                                   type: string
-                                  x-kubernetes-validations:
-                                  - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                                    rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                                  - message: must be longer than 0s
-                                    rule: self.matches('[1-9]')
                                 wait:
                                   description: Condition on an object to wait for.
                                   nullable: true
@@ -4203,9 +4050,6 @@ spec:
                               required:
                               - name
                               type: object
-                              x-kubernetes-validations:
-                              - message: a parallel step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep
-                                rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep)].exists_one(set, set)'
                             maxItems: 16
                             minItems: 1
                             type: array
@@ -4274,11 +4118,6 @@ spec:
                             maxLength: 32
                             nullable: true
                             type: string
-                            x-kubernetes-validations:
-                            - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                              rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                            - message: must be longer than 0s
-                              rule: self.matches('[1-9]')
                           pod:
                             description: Pod to run. The exit code of its first container determines whether the step succeeds.
                             nullable: true
@@ -4367,9 +4206,6 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             type: object
-                            x-kubernetes-validations:
-                            - message: image or template is required
-                              rule: has(self.image) || has(self.template)
                           readyCondition:
                             description: CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object exists and, for a Job, a pod is ready. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead. `pendingTimeout` limits the wait.
                             maxLength: 4096
@@ -4422,9 +4258,6 @@ spec:
                                 maxLength: 32
                                 nullable: true
                                 type: string
-                                x-kubernetes-validations:
-                                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                               limit:
                                 description: Maximum number of retries after the first attempt, from 1 to 100.
                                 maximum: 100.0
@@ -4497,9 +4330,6 @@ spec:
                                 description: Time to wait, such as `30s`.
                                 maxLength: 32
                                 type: string
-                                x-kubernetes-validations:
-                                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                             required:
                             - duration
                             type: object
@@ -4508,11 +4338,6 @@ spec:
                             maxLength: 32
                             nullable: true
                             type: string
-                            x-kubernetes-validations:
-                            - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                              rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                            - message: must be longer than 0s
-                              rule: self.matches('[1-9]')
                           wait:
                             description: Condition on an object to wait for.
                             nullable: true
@@ -4574,11 +4399,6 @@ spec:
                         required:
                         - name
                         type: object
-                        x-kubernetes-validations:
-                        - message: a step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep, parallel
-                          rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep), has(self.parallel)].exists_one(set, set)'
-                        - message: background must not be set for a parallel group
-                          rule: '!(has(self.background) && self.background && has(self.parallel))'
                       maxItems: 32
                       minItems: 1
                       type: array
@@ -4590,11 +4410,6 @@ spec:
                       maxLength: 32
                       nullable: true
                       type: string
-                      x-kubernetes-validations:
-                      - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                        rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                      - message: must be longer than 0s
-                        rule: self.matches('[1-9]')
                     when:
                       description: CEL condition under which the phase runs. If it is false when the phase would start, all of its steps are skipped.
                       maxLength: 4096
@@ -4655,9 +4470,6 @@ spec:
                             maxLength: 32
                             nullable: true
                             type: string
-                            x-kubernetes-validations:
-                            - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                              rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                           maxBytes:
                             description: Maximum total size of the results in bytes. The oldest ones are deleted first.
                             maximum: 9007199254740991.0
@@ -4684,9 +4496,6 @@ spec:
                     required:
                     - url
                     type: object
-                    x-kubernetes-validations:
-                    - message: endpoint and region require secretName, because the operator's own credentials are only for servers that the administrator sets
-                      rule: has(self.secretName) || !has(self.endpoint) && !has(self.region)
                   retention:
                     default:
                       failed: 50
@@ -4977,11 +4786,6 @@ spec:
                           nullable: true
                           type: string
                       type: object
-                      x-kubernetes-validations:
-                      - message: exactly one of url and service is required
-                        rule: has(self.url) != has(self.service)
-                      - message: cluster requires service
-                        rule: '!has(self.cluster) || has(self.service)'
                     inject:
                       description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                       nullable: true
@@ -5335,11 +5139,6 @@ spec:
                                 nullable: true
                                 type: string
                             type: object
-                            x-kubernetes-validations:
-                            - message: exactly one of url and service is required
-                              rule: has(self.url) != has(self.service)
-                            - message: cluster requires service
-                              rule: '!has(self.cluster) || has(self.service)'
                           inject:
                             description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                             nullable: true
@@ -5548,11 +5347,6 @@ spec:
                             maxLength: 32
                             nullable: true
                             type: string
-                            x-kubernetes-validations:
-                            - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                              rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                            - message: must be longer than 0s
-                              rule: self.matches('[1-9]')
                           pod:
                             description: Pod to run. The exit code of its first container determines whether the step succeeds.
                             nullable: true
@@ -5641,9 +5435,6 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             type: object
-                            x-kubernetes-validations:
-                            - message: image or template is required
-                              rule: has(self.image) || has(self.template)
                           resource:
                             description: Object of any kind to create. The step waits until the object meets its success or failure condition.
                             nullable: true
@@ -5690,9 +5481,6 @@ spec:
                                 maxLength: 32
                                 nullable: true
                                 type: string
-                                x-kubernetes-validations:
-                                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                               limit:
                                 description: Maximum number of retries after the first attempt, from 1 to 100.
                                 maximum: 100.0
@@ -5765,9 +5553,6 @@ spec:
                                 description: Time to wait, such as `30s`.
                                 maxLength: 32
                                 type: string
-                                x-kubernetes-validations:
-                                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                             required:
                             - duration
                             type: object
@@ -5776,11 +5561,6 @@ spec:
                             maxLength: 32
                             nullable: true
                             type: string
-                            x-kubernetes-validations:
-                            - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                              rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                            - message: must be longer than 0s
-                              rule: self.matches('[1-9]')
                           wait:
                             description: Condition on an object to wait for.
                             nullable: true
@@ -5842,9 +5622,6 @@ spec:
                         required:
                         - name
                         type: object
-                        x-kubernetes-validations:
-                        - message: a parallel step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep
-                          rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep)].exists_one(set, set)'
                       maxItems: 16
                       minItems: 1
                       type: array
@@ -5913,11 +5690,6 @@ spec:
                       maxLength: 32
                       nullable: true
                       type: string
-                      x-kubernetes-validations:
-                      - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                        rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                      - message: must be longer than 0s
-                        rule: self.matches('[1-9]')
                     pod:
                       description: Pod to run. The exit code of its first container determines whether the step succeeds.
                       nullable: true
@@ -6006,9 +5778,6 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                       type: object
-                      x-kubernetes-validations:
-                      - message: image or template is required
-                        rule: has(self.image) || has(self.template)
                     readyCondition:
                       description: CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object exists and, for a Job, a pod is ready. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead. `pendingTimeout` limits the wait.
                       maxLength: 4096
@@ -6061,9 +5830,6 @@ spec:
                           maxLength: 32
                           nullable: true
                           type: string
-                          x-kubernetes-validations:
-                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                            rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                         limit:
                           description: Maximum number of retries after the first attempt, from 1 to 100.
                           maximum: 100.0
@@ -6136,9 +5902,6 @@ spec:
                           description: Time to wait, such as `30s`.
                           maxLength: 32
                           type: string
-                          x-kubernetes-validations:
-                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                            rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
                       required:
                       - duration
                       type: object
@@ -6147,11 +5910,6 @@ spec:
                       maxLength: 32
                       nullable: true
                       type: string
-                      x-kubernetes-validations:
-                      - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                        rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                      - message: must be longer than 0s
-                        rule: self.matches('[1-9]')
                     wait:
                       description: Condition on an object to wait for.
                       nullable: true
@@ -6213,11 +5971,6 @@ spec:
                   required:
                   - name
                   type: object
-                  x-kubernetes-validations:
-                  - message: a step must have exactly one of pod, job, wait, apply, patch, scale, delete, resource, list, http, load, inject, assert, sleep, parallel
-                    rule: '[has(self.pod), has(self.job), has(self.wait), has(self.apply), has(self.patch), has(self.scale), has(self.delete), has(self.resource), has(self.list), has(self.http), has(self.load), has(self.inject), has(self.assert), has(self.sleep), has(self.parallel)].exists_one(set, set)'
-                  - message: background must not be set for a parallel group
-                    rule: '!(has(self.background) && self.background && has(self.parallel))'
                 maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
@@ -6228,11 +5981,6 @@ spec:
                 maxLength: 32
                 nullable: true
                 type: string
-                x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
-                - message: must be longer than 0s
-                  rule: self.matches('[1-9]')
               snapshots:
                 description: Objects whose state is recorded at the start and the end of the run, and after each setup, cycle or cleanup that doesn't succeed.
                 items:
@@ -6331,23 +6079,9 @@ spec:
                 maxLength: 32
                 nullable: true
                 type: string
-                x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
             required:
             - serviceAccountName
             type: object
-            x-kubernetes-validations:
-            - message: cycles or duration is required
-              rule: has(self.cycles) || has(self.duration) || has(self.templateRef)
-            - message: phases or templateRef is required
-              rule: has(self.templateRef) || (has(self.phases) && self.phases.size() > 0)
-            - message: each role must name one of spec.clusters
-              rule: '!has(self.roles) || self.roles.all(role, has(self.clusters) && self.clusters.exists(cluster, cluster.name == self.roles[role]))'
-            - message: a role must not have the name of a cluster
-              rule: '!has(self.roles) || !has(self.clusters) || self.clusters.all(cluster, !(cluster.name in self.roles))'
-            - message: roleSwapPolicy requires exactly two roles
-              rule: '!has(self.roleSwapPolicy) || self.roleSwapPolicy == ''Never'' || (has(self.roles) && self.roles.size() == 2)'
           status:
             description: Status of a run.
             nullable: true

@@ -1347,7 +1347,7 @@ spec:
                 nullable: true
                 type: string
               hadOutage:
-                description: Whether downtime or failed requests of the operator may have delayed the injection.
+                description: Whether downtime or failed requests of the operator make the time to recover unknown.
                 type: boolean
               injectedAt:
                 description: Time at which the fault was active on all targets.

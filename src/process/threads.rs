@@ -1,4 +1,4 @@
-//! Threads beside those of the runtime, so that a long expression of one tenant delays no other work.
+//! Threads outside the runtime, so that a long expression of one tenant delays no other work.
 
 use std::{panic::resume_unwind, thread, time::Duration};
 

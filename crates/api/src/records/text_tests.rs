@@ -147,7 +147,7 @@ fn section_shapes() -> impl Strategy<Value = SectionShape> {
 fn step(shape: &StepShape, pod: String) -> StepStatus {
     let previous_attempts = (1..=shape.previous_attempts).map(|attempt| PreviousAttempt {
         attempt,
-        reason: "r".repeat(128).into(),
+        reason: "r".repeat(crate::text::REASON).into(),
         message: text(shape.unit, shape.message),
         transient: shape.ran,
         started_at: at(0),
@@ -168,7 +168,7 @@ fn step(shape: &StepShape, pod: String) -> StepStatus {
         running_at: shape.ran.then(|| at(-1)),
         finished_at: Some(at(9)),
         previous_attempts: previous_attempts.collect(),
-        reason: "r".repeat(128).into(),
+        reason: "r".repeat(crate::text::REASON).into(),
         message: text(shape.unit, shape.message),
         transient: Some(shape.ran),
         pod: Some(pod),
@@ -193,7 +193,7 @@ fn built(shape: &SectionShape) -> CycleRecord {
     }
     let failure = Failure {
         injection: None,
-        reason: "r".repeat(128).into(),
+        reason: "r".repeat(crate::text::REASON).into(),
         message: text("\"", shape.message),
         transient: true,
         exit_code: Some(1),
@@ -267,12 +267,9 @@ fn largest_record_keeps_all_steps() {
     assert!(text.is_truncated() && text.text().len() <= MAX_RECORD_BYTES);
     assert_valid(&validator(0), text.text());
     let read: CycleRecord = serde_json::from_str(text.text()).unwrap();
-    assert!(
-        read.phases
-            .iter()
-            .flat_map(|phase| &phase.steps)
-            .all(|step| step.message.len() > 100 && step.reason.len() == 128)
-    );
+    for step in read.phases.iter().flat_map(|phase| &phase.steps) {
+        assert!(step.message.len() > 100 && step.reason.len() == crate::text::REASON, "{step:?}");
+    }
     assert_eq!(read.phases.iter().map(|phase| phase.steps.len()).sum::<usize>(), 256);
 }
 

@@ -34,8 +34,8 @@ impl InjectionMachine<'_> {
     pub(super) fn judge_outages(&mut self, period: &Period) {
         let (observations, status) = (self.observations, &mut self.status);
         let log = observations.outages.clone().and(&observations.failed_requests);
-        // The time to recover lasts at least until the deadline.
-        let end = status.deadline.map_or(period.end, |deadline| deadline.max(period.end));
+        // The time to recover lasts at least until the end of the fault.
+        let end = status.reverted_at.or(status.deadline).map_or(period.end, |end| end.max(period.end));
         let duration = end - status.journaled_at.unwrap_or(period.start);
         status.had_outage |= outages::hides(log, observations.since, period, duration);
     }

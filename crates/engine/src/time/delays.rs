@@ -17,7 +17,7 @@ use soak_plan::{
 };
 
 /// Time within which a step usually starts.
-const USUAL_START_TIME: TimeDelta = TimeDelta::seconds(5);
+pub(crate) const USUAL_START_TIME: TimeDelta = TimeDelta::seconds(5);
 /// Maximum time to wait for a step to start after a timeout has expired.
 const START_TIMEOUT: TimeDelta = TimeDelta::minutes(1);
 
@@ -63,6 +63,11 @@ pub(crate) fn delays_timeout(phase: &PhaseStatus, deadline: DateTime<Utc>, conte
         && !context.has_reached(deadline + START_TIMEOUT)
 }
 
+/// Returns whether the API server can delay the start of a step. The response time of an HTTP server is a property of the system under test.
+pub(crate) fn starts_through_api_server(step: &StepPlan) -> bool {
+    !matches!(step.action.behavior().runner, Runner::Engine | Runner::Server)
+}
+
 /// Returns whether a step is running or waiting for an attempt.
 fn is_unfinished(step: &StepStatus) -> bool {
     !step.state.is_final() && (step.started_at.is_some() || step.blocked_at.is_some() || step.due_at.is_some())
@@ -96,8 +101,7 @@ impl UnfinishedStep<'_> {
             };
         }
         let is_starting = match (&self.plan.action, self.observation) {
-            // The response time of an HTTP server is a property of the system under test.
-            (action, _) if matches!(action.behavior().runner, Runner::Engine | Runner::Server) => false,
+            _ if !starts_through_api_server(self.plan) => false,
             (
                 _,
                 StepObservation::Absent

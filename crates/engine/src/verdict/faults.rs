@@ -2,6 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
+use crate::time::delays::{self, USUAL_START_TIME};
 use soak_api::{
     Reason, RunState,
     checkpoint::{
@@ -149,8 +150,9 @@ fn describe_missed_steps(plan: &PhasePlan, phase: &PhaseStatus, fault: &StepStat
 fn running_period(plan: &StepPlan, step: &StepStatus, phase: &PhaseStatus) -> Option<(DateTime<Utc>, DateTime<Utc>)> {
     // The status doesn't keep the times of all attempts, so a retried step counts as running from the start of its phase.
     let is_retried = step.failed_attempts > u32::from(step.state == StepState::Failed);
-    // During an outage, a request can reach its server long after the start of the step.
-    let sent_at = if phase.had_outage { step.finished_at } else { step.started_at };
+    // If the API server is slow or down, a request can reach it long after the start of the step.
+    let is_slow = delays::starts_through_api_server(plan) && step.finished_at? - step.started_at? > USUAL_START_TIME;
+    let sent_at = if is_slow || phase.had_outage { step.finished_at } else { step.started_at };
     let from = if is_retried { phase.started_at } else { step.running_at.or(sent_at)? };
     let has_whole_seconds = plan.action.behavior().runner.has_node_clock();
     Some((from, step.finished_at? + TimeDelta::seconds(has_whole_seconds.into())))

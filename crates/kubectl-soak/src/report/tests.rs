@@ -131,9 +131,10 @@ fn failures_with_same_cause_are_grouped() {
     assert_eq!(failed_step(cycle).unwrap().0, "verify");
     let mut cycle = cycle.clone();
     let steps = &mut cycle.phases.iter_mut().find(|phase| phase.name == "verify").unwrap().steps;
-    steps.push(soak_api::records::StepRecord { name: "early".into(), ..steps.last().unwrap().clone() });
-    cycle.failure.as_mut().unwrap().message = "verify: step early: exit code 1".into();
-    assert_eq!(failed_step(&cycle).unwrap().1.unwrap().name, "early", "the record names the cause");
+    let last = steps.last().unwrap().clone();
+    let finished_at = last.finished_at.map(|at| at - chrono::TimeDelta::seconds(1));
+    steps.push(soak_api::records::StepRecord { name: "early".into(), finished_at, ..last });
+    assert_eq!(failed_step(&cycle).unwrap().1.unwrap().name, "early", "the first failure is the cause");
 }
 
 #[test]

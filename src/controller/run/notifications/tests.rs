@@ -70,11 +70,11 @@ async fn operator(secret: &[(&str, &str)], networks: Networks) -> Operator {
 
 fn record() -> Value {
     let step = json!({
-        "name": "orders", "state": "Failed", "attempts": 1, "reason": "NonZeroExit", "message": "exit code 1",
+        "name": "orders", "state": "Failed", "outcome": "Failed", "attempts": 1, "reason": "NonZeroExit", "message": "exit code 1",
         "log": {"text": (1..=20).map(|line| format!("line {line}")).collect::<Vec<_>>().join("\n"), "truncated": false, "bytes": 0},
         "reproduce": "kubectl soak reproduce shop verify/orders --namespace team-a --attempt 1 --cycle 2 | kubectl create -f -",
     });
-    let earlier = json!({"name": "tolerated", "state": "Failed", "attempts": 1});
+    let earlier = json!({"name": "tolerated", "state": "Failed", "attempts": 1, "reason": "NonZeroExit"});
     let record = json!({
         "schema": "soak.dev/cycle-record/v1", "run": {"name": "shop", "namespace": "team-a", "uid": "u", "attempt": 1},
         "section": "Cycle", "cycle": 2, "startedAt": "2027-01-15T08:00:00Z", "outcome": "Failed",

@@ -77,7 +77,7 @@ pub struct RunStart {
     pub snapshot: Option<Snapshot>,
 }
 
-/// Short texts that [`store_start`] has stored recently. A short run then needs no request to read its provenance.
+/// Short provenance records that [`store_start`] has stored recently. A short run then needs no request to read its provenance.
 pub struct RecentStarts(Mutex<LruCache<(String, u32), String>>);
 
 impl RecentStarts {

@@ -9,7 +9,7 @@ pub struct Behavior {
     pub runner: Runner,
     /// Meaning of a stop.
     pub stop: StopBehavior,
-    /// What a running attempt waits for.
+    /// Event that ends a running attempt.
     pub awaits: Awaits,
 }
 
@@ -81,10 +81,10 @@ pub enum StopBehavior {
     Revert,
 }
 
-/// What a running attempt waits for.
+/// Event that ends a running attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Awaits {
-    /// The work that it has started.
+    /// The end of the work that it has started.
     Work,
     /// A state of the system, which a late start doesn't delay.
     State,

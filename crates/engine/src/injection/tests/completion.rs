@@ -397,6 +397,7 @@ fn removed_finalizer_is_added_again() {
 #[test]
 fn revert_that_downtime_of_operator_delays_is_not_measured() {
     let mut world = World::new(&json!({"duration": "10s", "recovery": recovery()})).in_phase(InjectionPhase::Injected);
+    world.since = Some(world.now + TimeDelta::minutes(10));
     world.settle_after(TimeDelta::minutes(10));
     let recovery = soak_plan::protocol::injection::RecoveryState::Healthy { at: world.now, unhealthy_at: None };
     let observations = InjectionObservations { recovery, since: Some(world.now), ..InjectionObservations::default() };

@@ -50,6 +50,8 @@ pub(super) struct World {
     pub(super) injection: FailureInjection,
     plan: Arc<InjectionPlan>,
     pub(super) now: DateTime<Utc>,
+    /// Time at which the operator started, if the test restarts it.
+    pub(super) since: Option<DateTime<Utc>>,
     pub(super) value: String,
     pub(super) uid: Option<u32>,
     pub(super) has_finalizer: bool,
@@ -88,6 +90,7 @@ impl World {
             injection,
             plan,
             now: DateTime::from_timestamp(1_800_000_000, 0).unwrap(),
+            since: None,
             value: "good".into(),
             uid: Some(1),
             has_finalizer: false,
@@ -198,6 +201,7 @@ impl World {
     fn observe(&self) -> InjectionObservations {
         InjectionObservations {
             kill_switch: self.kill_switch.then(|| "halted".to_owned()),
+            since: self.since,
             ..InjectionObservations::default()
         }
     }
