@@ -105,13 +105,14 @@ fn problems(schema: &Value, value: &str, path: &str, depth: usize) -> Vec<String
     let mut problems = Vec::new();
     // A rule can rely on the earlier rules of its value, such as the format of a duration.
     let rules = schema[RULES].as_array().into_iter().flatten().rfold("''".to_owned(), |others, rule| {
-        let condition = rule["rule"].as_str().unwrap_or_default().replace("self", value);
+        let condition = ignore_nulls(rule["rule"].as_str().unwrap_or_default()).replace("self", value);
         format!("(!({condition}) ? '; ' + {path} + ': ' + {} : {others})", rule["message"])
     });
     problems.extend(schema.get(RULES).map(|_| rules));
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {
         let nested = self::problems(field, &format!("{value}['{name}']"), &format!("{path} + '.{name}'"), depth);
-        problems.extend((!nested.is_empty()).then(|| format!("('{name}' in {value} ? {} : '')", nested.join(" + "))));
+        let is_set = format!("'{name}' in {value} && {value}['{name}'] != null");
+        problems.extend((!nested.is_empty()).then(|| format!("({is_set} ? {} : '')", nested.join(" + "))));
     }
     if let Some((items, count)) = schema.get("items").zip(schema["maxItems"].as_u64()) {
         let (index, item) = (format!("i{depth}"), format!("item{depth}"));
@@ -123,6 +124,14 @@ fn problems(schema: &Value, value: &str, path: &str, depth: usize) -> Vec<String
         problems.extend((!nested.is_empty()).then_some(each));
     }
     problems.iter().map(|problem| problem.replace("' + '", "")).collect()
+}
+
+/// Makes `has(field)` false for `null`, which rendered templates contain. That is its meaning in a schema, but not in a policy.
+fn ignore_nulls(rule: &str) -> String {
+    let mut parts = rule.split("has(");
+    let start = parts.next().unwrap_or_default().to_owned();
+    let calls = parts.filter_map(|part| part.split_once(')'));
+    calls.fold(start, |text, (field, rest)| format!("{text}(has({field}) && {field} != null){rest}"))
 }
 
 /// Removes the CEL rules from a schema.
