@@ -82,8 +82,10 @@ pub struct Namespace {
 impl Namespace {
     /// Installs the CRDs and creates a namespace whose name starts with `prefix`.
     pub async fn create(prefix: &str) -> Self {
+        // Applying the CRDs takes the API server almost a second, even if they have not changed.
+        static INSTALLED: tokio::sync::OnceCell<()> = tokio::sync::OnceCell::const_new();
         let client = client().await;
-        install_crds(&client).await;
+        INSTALLED.get_or_init(|| install_crds(&client)).await;
         let name = format!("{prefix}-{:08x}", fastrand::u32(..));
         let this = Self { name, client };
         this.apply(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": this.name}})).await;
