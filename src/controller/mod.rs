@@ -46,7 +46,7 @@ pub struct OperatorSettings {
     /// Namespace of the operator, which contains the kill switch.
     pub own_namespace: String,
     /// Networks that users can reach through the operator.
-    pub networks: soak_net::request::Networks,
+    pub networks: soak_net::networks::Networks,
     /// Object stores that specs can use.
     pub stores: soak_store::StoreSettings,
     /// Maximum number of workers of a load.
@@ -102,9 +102,9 @@ impl Operator {
             mutex_waiters: run::mutex::MutexWaiters::default(),
             plans: run::prepare::plans::PlanCache::new(),
             accepted_specs: SuccessCache::default(),
-            definitions: run::prepare::definitions::DefinitionCache::new(),
+            definitions: run::results::definitions::DefinitionCache::new(),
             stores: run::results::stores::Stores::new(client.clone(), settings.stores.clone()),
-            redactors: run::results::redaction::Redactors::default(),
+            redactors: run::redaction::Redactors::default(),
             caches: driver::Caches::default(),
             kubernetes_version: version.git_version.into(),
             traces: settings.traces.clone(),

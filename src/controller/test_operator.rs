@@ -19,7 +19,7 @@ use crate::{
     telemetry::{Health, Metrics},
 };
 use soak_actions::faults::FaultSettings;
-use soak_net::request::Networks;
+use soak_net::networks::Networks;
 use soak_store::StoreSettings;
 
 /// Lock for tests that use most of the memory of [`soak_limits::memory`], which all tests of this process share. Asynchronous tests need

@@ -33,7 +33,7 @@ use options::Command;
 use soak_api;
 use soak_expr::blocking;
 use soak_limits::fair;
-use soak_net::{cluster::client, request::Networks};
+use soak_net::{cluster::client, networks::Networks};
 use threads::{keep_workers_awake, run_with_low_priority};
 
 pub use options::Options;

@@ -9,7 +9,7 @@ use super::StartError;
 use crate::telemetry::LogFormat;
 use soak_actions::faults::{HelperSettings, InjectionLimits};
 use soak_api;
-use soak_net::request::{self, Networks};
+use soak_net::{networks::Networks, request};
 use soak_store::{StoreSettings, TenantClient};
 
 /// Timeout of a request to an object store.

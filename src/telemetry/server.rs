@@ -24,12 +24,11 @@ use tokio::{
     time::timeout,
 };
 
-use soak_net::request::TENANT_HEADER;
-
 use super::{
     health::{Health, Report},
     metrics::{CONTENT_TYPE, Metrics},
 };
+use soak_net::networks::TENANT_HEADER;
 
 const MAX_CONNECTIONS: usize = 64;
 const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(10);

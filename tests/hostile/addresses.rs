@@ -16,7 +16,8 @@ use kube::Config;
 use soak_api::{ObjectStore, records::RunRef};
 use soak_net::{
     cluster::client::connect_restricted,
-    request::{Networks, Request, bounded_client, send},
+    networks::Networks,
+    request::{Request, bounded_client, send},
 };
 use soak_store::{StoreSettings, TenantClient};
 

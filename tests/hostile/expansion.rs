@@ -12,7 +12,8 @@ use soak_api::{
 use soak_expr::{Condition, ExprError, Scope, Template, VariableNames, render_json};
 use soak_net::{
     cluster::{kubeconfig, pod_summary::PodSummary},
-    request::{Networks, Request},
+    networks::Networks,
+    request::Request,
 };
 use soak_plan::{
     Observations, Plan, Validation,

@@ -32,7 +32,8 @@ use soak_net::{
         kinds::Kind,
         watches::Watches,
     },
-    request::{self, Networks, send},
+    networks::Networks,
+    request::{self, send},
 };
 
 fn account(namespace: &str) -> Account {

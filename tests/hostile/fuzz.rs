@@ -32,7 +32,7 @@ use soak_engine::{
 use soak_expr::{Condition, Scope, Template, VariableNames};
 use soak_net::{
     cluster::{client::Account, kubeconfig, pod_summary::PodSummary},
-    request::Networks,
+    networks::Networks,
 };
 use soak_plan::{
     Effect, Observations, Plan, RecordObservation, StepObservation, StepResult, Validation, injection::InjectionPlan,

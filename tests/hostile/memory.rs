@@ -16,7 +16,7 @@ use tower::BoxError;
 
 use soak_actions::faults::FaultSettings;
 use soak_limits::memory::BUDGET;
-use soak_net::request::Networks;
+use soak_net::networks::Networks;
 use soak_operator::{
     controller::{Operator, OperatorSettings},
     telemetry::{Health, Metrics},

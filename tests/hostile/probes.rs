@@ -19,7 +19,8 @@ use tokio::{
 
 use soak_net::{
     cluster::client::connect_restricted,
-    request::{Networks, Request, bounded_client, send},
+    networks::Networks,
+    request::{Request, bounded_client, send},
 };
 use soak_operator::telemetry::{Health, Metrics, server};
 

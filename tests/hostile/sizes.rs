@@ -29,7 +29,8 @@ use soak_api::{
 use soak_expr::{Condition, Expression, Scope, render_json};
 use soak_net::{
     cluster::{client, pages::Pages},
-    request::{self, Networks, Request},
+    networks::Networks,
+    request::{self, Request},
 };
 use soak_operator::controller::{Cached, CachedRun};
 use soak_plan::{Observations, Plan, Validation};

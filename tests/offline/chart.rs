@@ -214,7 +214,7 @@ fn network_policy_denies_networks_that_operator_denies() {
     let blocks: Vec<&Value> = rules.as_array().unwrap().iter().map(|rule| &rule["to"][0]["ipBlock"]).collect();
     assert_eq!((blocks.len(), &blocks[3]["cidr"]), (5, &json!("10.1.0.0/16")));
     assert_eq!(rules[4]["ports"][0]["port"], 6443);
-    let networks = soak_net::request::Networks::default();
+    let networks = soak_net::networks::Networks::default();
     for (block, denied) in [(blocks[1], "10.0.0.0/8"), (blocks[2], "fd00::/8")] {
         let (except, denied) = (block["except"].as_array().unwrap(), json!(denied));
         assert!(except.contains(&denied), "{block}");

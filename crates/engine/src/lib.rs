@@ -9,8 +9,10 @@
 //!
 //! This crate may use `soak-plan`, `soak-expr`, `soak-analysis` and `soak-api`.
 
+mod faults;
 pub mod injection;
 pub mod monitor;
+mod roles;
 pub mod schedule;
 mod time;
 
@@ -22,13 +24,18 @@ mod verdict;
 mod tests;
 
 use chrono::{DateTime, TimeDelta, Utc};
+use std::collections::BTreeMap;
 
 use soak_api::{
-    Condition, ConditionStatus, Reason, RunState, SoakRun, checkpoint::CheckpointError, status::condition, text,
+    Condition, ConditionStatus, Reason, RunState, SoakRun,
+    checkpoint::{CheckpointError, Failure, StepStatus, Termination},
+    status::condition,
+    text,
 };
+use soak_expr::Scope;
 use soak_plan::{
-    Effect, ObjectEvent, ObjectEventType, Observations, Plan, PlanError, Validation,
-    protocol::observations::CATCH_UP_TIME,
+    Effect, ObjectEvent, ObjectEventType, Observations, Plan, PlanError, StepKey, Validation, monitor::MonitorPlan,
+    protocol::observations::CATCH_UP_TIME, run::PhasePlan,
 };
 
 pub use verdict::checks::baseline;
@@ -200,4 +207,32 @@ fn backoff(first: TimeDelta, failures: u32) -> TimeDelta {
     const MAX_BACKOFF: TimeDelta = TimeDelta::minutes(5);
     let factor = 1i32 << failures.saturating_sub(1).min(16);
     first.checked_mul(factor).map_or(MAX_BACKOFF, |pause| pause.min(MAX_BACKOFF))
+}
+
+/// Sets the reason for which the run ends, unless the run has one already.
+pub(crate) fn terminate(status: &mut RunState, reason: impl Into<Reason>, message: &str, context: &Context<'_>) {
+    if status.termination.is_none() {
+        status.termination =
+            Some(Termination { reason: reason.into(), message: text::cut(message, 1_024), at: context.now });
+    }
+}
+
+/// Data of the current section that its phases need.
+pub(crate) struct SectionContext<'a> {
+    /// Key of the section. Phase, step and attempt are empty.
+    pub key: StepKey,
+    pub scope: &'a Scope,
+    pub roles: &'a BTreeMap<String, String>,
+    pub monitors: &'a [MonitorPlan],
+    /// Whether the phase uses `scope`.
+    pub evaluates_expressions: bool,
+    /// Failure for which the section must stop.
+    pub stop_reason: Option<&'a Failure>,
+    /// Whether the run is suspended, so that no steps start.
+    pub suspended: bool,
+}
+
+/// Returns the key of a step's current attempt.
+pub(crate) fn attempt_key(plan: &PhasePlan, step: &StepStatus, section: &StepKey) -> StepKey {
+    StepKey { phase: plan.name.clone(), step: step.name.clone(), attempt: step.attempt, ..section.clone() }
 }

@@ -9,12 +9,8 @@ use cel::{
     objects::Value,
 };
 
-use super::{
-    ExprError,
-    error::Quoted,
-    meter::{self, without_charge},
-};
-use crate::{checks, library::environment::BOUNDED};
+use super::{ExprError, error::Quoted, meter};
+use crate::{checks, instrument::without_charge, library::environment::BOUNDED, types};
 
 /// Maximum length of the message of a function in bytes. It can quote an argument of any length.
 const MAX_MESSAGE: usize = 512;
@@ -53,7 +49,7 @@ pub(super) fn is_operator(name: &str) -> bool {
 
 /// Returns whether a failed call has compared two numbers. Such a comparison fails only for NaN.
 fn is_nan_comparison(function: &str, types: &[String]) -> bool {
-    crate::checks::types::operator_symbol(plain_name(function)).starts_with(['<', '>'])
+    types::operator_symbol(plain_name(function)).starts_with(['<', '>'])
         && types.iter().all(|type_| ["double", "int", "uint"].contains(&type_.as_str()))
 }
 
@@ -77,7 +73,7 @@ pub(super) fn explain(error: ExecutionError, expr: &IdedExpr, context: &Context<
                 .iter()
                 .map(|it| if it == "null_type" { "null".to_owned() } else { it.clone() })
                 .collect();
-            let operator = crate::checks::types::operator_symbol(plain_name(error.function()));
+            let operator = types::operator_symbol(plain_name(error.function()));
             let problem = format!("`{operator}` does not take {}", types.join(" and "));
             if types.iter().any(|it| it == "null") {
                 return ExprError::NullValue { expression, problem };

@@ -13,6 +13,7 @@ pub mod blocking;
 mod checks;
 mod error;
 mod explain;
+mod instrument;
 mod library;
 mod meter;
 mod output;
@@ -22,6 +23,7 @@ mod scan;
 mod scope;
 mod syntax;
 mod template;
+mod types;
 mod variables;
 
 #[cfg(test)]
@@ -32,9 +34,9 @@ use std::sync::Arc;
 
 use cel::common::types::{CelBool, CelDouble};
 
-use checks::types::Type;
 use output::{JsonError, to_json};
 use program::Program;
+use types::Type;
 
 pub use error::{ExprError, Quoted, SourceLocation};
 pub use library::quantity::parse_quantity;

@@ -8,8 +8,6 @@
 //! The budgets are thread-local and reset for each evaluation. The same expression costs the same for the same values. A time limit
 //! ends an evaluation if the interpreter does work that no function charges for.
 
-mod instrument;
-
 use std::{
     cell::Cell,
     time::{Duration, Instant},
@@ -26,8 +24,6 @@ use cel::{
 
 use super::{MAX_ALLOCATED_BYTES, MAX_COST};
 use soak_api::limits::enforced;
-
-pub(super) use instrument::{instrument, without_charge};
 
 /// Charges for the size of a value and returns the value.
 pub(super) const CHARGE: &str = "@charge";

@@ -13,8 +13,10 @@ use super::{
     meter, response, syntax, variables::OwnedReference,
 };
 use crate::{
-    checks::{CheckResult, check, types::Type},
+    checks::{CheckResult, check},
+    instrument,
     library::environment::ENVIRONMENT,
+    types::Type,
 };
 
 #[derive(Debug)]
@@ -36,7 +38,7 @@ impl Program {
         let check_result =
             catch_unwind(AssertUnwindSafe(|| check(&expr, &info, variables))).map_err(|_| internal_error(source))??;
         let checks_readiness = expr.references().has_function("ready");
-        meter::instrument(&mut expr, source);
+        instrument::instrument(&mut expr, source);
         let CheckResult { references, result_type, may_take_long } = check_result;
         Ok(Self { source: source.to_owned(), expr, references, result_type, checks_readiness, may_take_long })
     }

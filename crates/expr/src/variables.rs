@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::checks::types::Type;
+use crate::types::Type;
 
 /// Names of the variables that an expression can use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

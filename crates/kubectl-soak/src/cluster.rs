@@ -24,7 +24,7 @@ use soak_net::{
         object::is_path_segment,
         pages::Pages,
     },
-    request::Networks,
+    networks::Networks,
 };
 use soak_plan::run;
 use soak_store::{

@@ -5,6 +5,7 @@
 //!
 //! This crate may use `soak-expr`, `soak-analysis` and `soak-api`.
 
+mod error;
 pub mod injection;
 pub mod monitor;
 pub mod patch;
@@ -12,12 +13,13 @@ pub mod protocol;
 pub mod run;
 pub mod schedule;
 
+pub use error::PlanError;
 pub use protocol::effect::{Effect, ObjectEvent, ObjectEventType};
 pub use protocol::observations::{
     ClusterObservation, MutexObservation, Observations, PodObservation, RecordObservation, StepKey, StepObservation,
     StepResult, UploadObservation, Validation, WorkerObservation, WorkerState,
 };
+pub use run::Plan;
 pub use run::classify::FailureRules;
 pub use run::names::{is_newer_than_status, object_key};
 pub use run::scope::{explain_missing_output, scope, seed, step_scope};
-pub use run::{Plan, PlanError};

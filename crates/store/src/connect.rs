@@ -25,7 +25,7 @@ use soak_limits::{
     fair::NAMESPACE,
     memory::{Input, OutOfMemory},
 };
-use soak_net::request::Networks;
+use soak_net::networks::Networks;
 
 /// Maximum duration of a request. Records have at most 512 KiB.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);

@@ -419,7 +419,7 @@ mod tests {
             client::Account,
             connections::{Clusters, KubeconfigRef},
         },
-        request::Networks,
+        networks::Networks,
     };
     use soak_plan::protocol::injection::InjectionEffect;
 

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use super::{
     files::{artifacts::Artifacts, streams::LogStreams},
-    results::redaction::Redactor,
+    redaction::Redactor,
     workers::Workers,
 };
 use crate::controller::driver::{

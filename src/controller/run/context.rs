@@ -11,8 +11,9 @@ use parking_lot::Mutex;
 use super::{
     cache::RunCache,
     mutex::MutexWaiters,
-    prepare::{definitions::DefinitionCache, plans::PlanCache},
-    results::{provenance::RecentStarts, redaction::Redactors, stores::Stores},
+    prepare::plans::PlanCache,
+    redaction::Redactors,
+    results::{definitions::DefinitionCache, provenance::RecentStarts, stores::Stores},
 };
 use crate::{
     controller::driver::{Caches, ControllerContext, wakeups::Wakeups},

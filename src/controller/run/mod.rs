@@ -14,6 +14,7 @@ pub(crate) mod notifications;
 pub(crate) mod observe;
 pub(crate) mod perform;
 pub(crate) mod prepare;
+pub(crate) mod redaction;
 pub(crate) mod results;
 pub(crate) mod workers;
 

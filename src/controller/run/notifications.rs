@@ -10,7 +10,8 @@ use tracing::{debug, warn};
 
 use super::{
     cache::{TaskOutput, TaskResult},
-    results::{redaction, stores},
+    redaction,
+    results::stores,
 };
 use crate::controller::run::context::{self, RunContext, run_identity};
 use soak_api::{

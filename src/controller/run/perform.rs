@@ -21,7 +21,8 @@ use super::{
     mutex, notifications,
     observe::step_context,
     prepare::{plans::PlanResult, validation},
-    results::{records, redaction, summary},
+    redaction,
+    results::{records, summary},
 };
 use crate::controller::{
     driver::machine::is_recent,

@@ -6,7 +6,7 @@ use kube::runtime::reflector::ObjectRef;
 use parking_lot::Mutex;
 use tokio::task::AbortHandle;
 
-use super::results::redaction::{self, Redactor};
+use super::redaction::{self, Redactor};
 use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::steps::{Assignment, Supervisor, WorkerHandle, worker_manifest};
 use soak_analysis::load::{End, Tick};

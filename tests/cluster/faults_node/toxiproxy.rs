@@ -35,7 +35,7 @@ async fn http(method: &str, url: &str, body: Option<&Value>) -> Option<(u16, Val
     let request = soak_net::request::Request::new(url, Some(method), [], body, None).unwrap();
     let response = tokio::time::timeout(
         Duration::from_secs(10),
-        soak_net::request::send(&request, &soak_net::request::Networks::allow_all()),
+        soak_net::request::send(&request, &soak_net::networks::Networks::allow_all()),
     )
     .await;
     let response = response.ok()?.ok()?;

@@ -24,7 +24,7 @@ use soak_net::{
         kinds::group_version_kind,
         object::{MAX_UID, ObjectClient, is_path_segment},
     },
-    request::Networks,
+    networks::Networks,
 };
 use soak_plan::injection::InjectionPlan;
 

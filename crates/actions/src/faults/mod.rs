@@ -175,7 +175,7 @@ pub async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
             revert::fields::inject(ctx, entry, subresource, fields).await
         }
         RevertAction::Restore { .. } => revert::restore::inject(ctx, entry).await,
-        RevertAction::Created(object) => kinds::resource::inject(ctx, object).await,
+        RevertAction::Created(object) => revert::created::inject(ctx, object).await,
         RevertAction::Toxic(toxic_ref) => revert::toxic::inject(ctx, toxic_ref).await,
         RevertAction::Helper(task) => revert::helper::inject(ctx, entry, task).await,
     }
@@ -196,7 +196,7 @@ pub async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<Entry
         RevertAction::Helper(task) => return revert::helper::check(ctx, entry, task).await,
         RevertAction::Fields { fields, .. } => (&entry.target, revert::fields::check(ctx, entry, fields).await),
         RevertAction::Restore { .. } => (&entry.target, revert::restore::check(ctx, entry).await),
-        RevertAction::Created(created) => (&created.object, kinds::resource::check(ctx, entry, created).await),
+        RevertAction::Created(created) => (&created.object, revert::created::check(ctx, entry, created).await),
     };
     match result {
         Err(failure) if matches!(failure.class, Class::Transient | Class::Forbidden | Class::ImpersonationDenied) => {
@@ -215,12 +215,12 @@ pub fn check_timeout(deadline: Option<DateTime<Utc>>) -> Duration {
 /// Reverts the fault of a journal entry and confirms the result. Succeeds also if the fault was never injected.
 pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
     match &entry.revert {
-        RevertAction::Nothing => kinds::delete::check_deleted(ctx, entry).await,
+        RevertAction::Nothing => revert::deletion::check_deleted(ctx, entry).await,
         RevertAction::Fields { subresource, fields, managers } => {
             revert::fields::revert(ctx, entry, subresource, fields, managers).await
         }
         RevertAction::Restore { manifest } => revert::restore::revert(ctx, entry, manifest).await,
-        RevertAction::Created(object) => kinds::resource::revert(ctx, object).await,
+        RevertAction::Created(object) => revert::created::revert(ctx, object).await,
         RevertAction::Toxic(toxic_ref) => revert::toxic::revert(ctx, entry, toxic_ref).await,
         RevertAction::Helper(task) => revert::helper::revert(ctx, entry, task).await,
     }

@@ -4,10 +4,13 @@ use kube::{
     Api, Resource, ResourceExt,
     api::{DynamicObject, ListParams, TypeMeta},
 };
+use std::{collections::BTreeSet, net::IpAddr};
 
 use super::{FaultContext, InjectionError, recovery::probe};
+use serde_json::Value;
 use soak_api::{Reason, limits, names::label, spec::fault::Fault, status::injection::ObjectRef};
 use soak_expr::Scope;
+use soak_helper::Prefix;
 use soak_limits::memory::{self, OutOfMemory};
 use soak_net::cluster::{
     error::{ApiFailure, Class},
@@ -211,4 +214,23 @@ fn describe_no_match(ctx: &FaultContext<'_>, plan: &TargetPlan, object: &ObjectR
         }
     }
     text
+}
+
+/// Checks addresses and CIDR ranges, and returns them as ranges.
+pub(crate) fn parse_ranges(field: &str, ranges: &[String]) -> Result<Vec<String>, InjectionError> {
+    let parsed: Result<Vec<Prefix>, String> = ranges.iter().map(|text| text.parse()).collect();
+    let parsed = parsed.map_err(|error| InjectionError::permanent(Reason::InvalidSpec, format!("{field}: {error}")))?;
+    Ok(parsed.iter().map(ToString::to_string).collect())
+}
+
+/// Returns the addresses of a pod, which are at most one of each family.
+pub(crate) fn addresses(pod: &DynamicObject) -> Vec<String> {
+    let status = &pod.data["status"];
+    let listed = status["podIPs"].as_array().into_iter().flatten().take(2).filter_map(|it| it["ip"].as_str());
+    let all: BTreeSet<&str> = listed.chain(status["podIP"].as_str()).collect();
+    all.into_iter().filter(|it| it.parse::<IpAddr>().is_ok()).map(str::to_owned).collect()
+}
+
+pub(crate) fn labels(pod: &DynamicObject) -> Value {
+    serde_json::to_value(pod.meta().labels.clone().unwrap_or_default()).unwrap_or_default()
 }

@@ -33,7 +33,7 @@ use soak_limits::{
 };
 use soak_net::{
     cluster::{Cluster, client::Account},
-    request::Networks,
+    networks::Networks,
 };
 use soak_plan::monitor::{MonitorError, MonitorObservation, MonitorPlan, Subject, SubjectEvaluation};
 

@@ -23,7 +23,7 @@ use soak_net::{
         error::{ApiFailure, Class},
         watches::Lease,
     },
-    request::Networks,
+    networks::Networks,
 };
 use soak_plan::{
     StepKey, StepObservation, StepResult,

@@ -4,7 +4,7 @@
 //! workers running, and [`ticks`] counts what they report. The status stores the results together with the number of each worker's last
 //! tick, so a crash of the operator neither loses nor doubles a request. [`results`] passes them on to records, expressions and the verdict.
 //!
-//! This folder may read the steps of a run, and can end the run.
+//! This folder reads the steps in the state of a run, and can end the run. It uses no other folder.
 
 mod impact;
 mod readiness;
@@ -16,8 +16,7 @@ use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
 
-use super::{Context, run};
-use crate::verdict::checks;
+use super::Context;
 use soak_analysis::load::{MAX_NAMES, OTHER, Tally};
 use soak_api::{
     Reason, RunState,
@@ -77,36 +76,44 @@ struct Decision<'a, 'c> {
     context: &'a mut Context<'c>,
 }
 
+/// Requests of one load that a decision has counted.
+pub(crate) struct Counted<'a> {
+    pub load: &'a str,
+    pub results: LoadResults,
+    /// Second at which the last counted tick ended.
+    pub until: Option<i64>,
+    /// Whether no further requests follow.
+    pub is_last: bool,
+}
+
 /// Advances all loads, and completes the results of a finished section.
-pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
+pub(super) fn advance<'a>(plan: &'a Plan, status: &mut RunState, context: &mut Context<'_>) -> Vec<Counted<'a>> {
     context.loads = View::default();
     // The spec was changed. The pods of such a load are deleted as former workers.
     status.loads.retain(|load| plan.loads.iter().any(|it| it.name == load.name));
     if plan.loads.is_empty() {
-        return;
+        return Vec::new();
     }
-    for load in &plan.loads {
-        if let Some(step) = plan.load_step(&load.name) {
-            advance_load(plan, (load, step), status, context);
-        }
-    }
+    let counted = plan.loads.iter().filter_map(|load| advance_load(plan, load, status, context)).collect();
     let finished_at = status.current_section.as_ref().filter(|it| it.loads.is_none()).and_then(|it| it.finished_at);
     if finished_at.is_some_and(|at| context.loads.is_complete_at(at)) {
         results::close_section(status);
     }
+    counted
 }
 
-fn advance_load(
+fn advance_load<'a>(
     plan: &Plan,
-    (load_plan, step): (&LoadPlan, &StepPlan),
+    load_plan: &'a LoadPlan,
     status: &mut RunState,
     context: &mut Context<'_>,
-) {
+) -> Option<Counted<'a>> {
+    let step = plan.load_step(&load_plan.name)?;
     let (key, demand) = find_demand(plan, load_plan, status);
     let attempt = key.as_ref().map(|key| (key.section, key.cycle, key.attempt));
     let index = match status.loads.iter().position(|load| load.name == load_plan.name) {
         Some(index) => index,
-        None if demand == Demand::Stop && key.is_none() => return,
+        None if demand == Demand::Stop && key.is_none() => return None,
         None => {
             status.loads.push(new_status(plan, load_plan));
             status.loads.len() - 1
@@ -122,10 +129,7 @@ fn advance_load(
         updated_at: context.now,
         ..Activation::default()
     };
-    let Some(mut activation) = load.activation.take().or_else(|| (demand != Demand::Stop || key.is_some()).then(new))
-    else {
-        return;
-    };
+    let mut activation = load.activation.take().or_else(|| (demand != Demand::Stop || key.is_some()).then(new))?;
     // The workers of an earlier attempt of the step must stop first.
     let (key, demand) = if activation.step == attempt { (key, demand) } else { (None, Demand::Stop) };
     let added = LoadResults::default();
@@ -158,15 +162,10 @@ fn advance_load(
     // A step must see the result first.
     let is_dropped = has_ended && key.is_none();
     load.activation = (!is_dropped).then_some(activation);
-    if let Some(at) = counted_until {
-        checks::add_load(plan, &load_plan.name, &added, at, status);
-    }
     if let Some(failure) = failure {
-        run::terminate(status, Reason::LoadFailed, &format!("load {}: {}", load_plan.name, failure.message), context);
+        crate::terminate(status, Reason::LoadFailed, &format!("load {}: {}", load_plan.name, failure.message), context);
     }
-    if is_dropped && status.termination.is_some() && status.cycles.completed > 0 {
-        checks::update_results(plan, status, context);
-    }
+    Some(Counted { load: &load_plan.name, results: added, until: counted_until, is_last: is_dropped })
 }
 
 /// Returns what the run wants from a load, and the key of its step while that is live.

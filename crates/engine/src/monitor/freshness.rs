@@ -5,10 +5,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{can_fail_cycle, resolve_cluster};
-use crate::{
-    Context,
-    run::{clusters, phase::SectionContext},
-};
+use crate::{Context, SectionContext, time::outages};
 use soak_api::{Reason, RunState, checkpoint::AlertState, spec::monitor::AlertPolicy};
 use soak_expr::Condition;
 use soak_plan::{Effect, Plan, monitor::MonitorPlan, protocol::observations::CATCH_UP_TIME};
@@ -87,7 +84,7 @@ fn may_be_behind(
     context: &mut Context<'_>,
 ) -> bool {
     let name = resolve_cluster(monitor, roles).unwrap_or_default();
-    if clusters::may_be_behind(&name, at, context) {
+    if outages::may_be_behind(&name, at, context) {
         return true;
     }
     let cluster = context.observations.clusters.get(&name);

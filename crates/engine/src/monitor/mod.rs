@@ -4,7 +4,7 @@
 //! at most one unresolved alert. As in Prometheus, an alert is pending until its condition has been true for `for`, and continues to
 //! fire for `keepFiringFor`. While the evaluation of a monitor fails, its alerts do not change.
 //!
-//! This folder may use the clusters of a run, and can end the run.
+//! This folder may use the time, and can end the run.
 
 mod freshness;
 mod gaps;
@@ -18,8 +18,8 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use chrono::{DateTime, SubsecRound, Utc};
 use serde_json::json;
 
-use super::{Context, run};
-use crate::{run::clusters, verdict::faults};
+use super::Context;
+use crate::{faults, roles, time::outages};
 use freshness::request_evaluation;
 use gaps::{add_failed_time, failing_since, measure_downtime};
 use soak_api::{
@@ -53,7 +53,7 @@ pub fn scope(plan: &Plan, run: &SoakRun, attempt: u32) -> Scope {
 
 /// Returns the name of the cluster that a monitor observes. `None` stands for the operator's cluster.
 pub fn resolve_cluster(monitor: &MonitorPlan, roles: &BTreeMap<String, String>) -> Option<String> {
-    monitor.cluster.as_deref().map(|name| clusters::resolve_role(name, roles))
+    monitor.cluster.as_deref().map(|name| roles::resolve_role(name, roles))
 }
 
 /// Returns whether a subject is on the cluster that the monitor observes.
@@ -104,7 +104,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     if let Some(alert) = aborting
         && status.termination.is_none()
     {
-        run::terminate(status, Reason::Aborted, &describe_alert(alert), context);
+        crate::terminate(status, Reason::Aborted, &describe_alert(alert), context);
     }
     // An alert that has fired for an ended condition must be resolved before the next cycle starts.
     for (monitor, observation) in observed.filter(|(_, it)| !it.ended_conditions.is_empty()) {
@@ -127,7 +127,7 @@ fn update_alerts(
         // A monitor fails only after the operator has noticed that its cluster hangs.
         let cluster = resolve_cluster(monitor, roles).and_then(|name| context.observations.unreachable_cluster(&name));
         let outage_at = cluster.and_then(|cluster| cluster.outages.latest()).map_or(*since, |outage| outage.start);
-        let since = outage_at.trunc_subsecs(3).clamp(*since - clusters::MAX_DETECTION_TIME, *since);
+        let since = outage_at.trunc_subsecs(3).clamp(*since - outages::MAX_DETECTION_TIME, *since);
         // The monitor needs time to recover from an outage of the operator's API server.
         let since =
             context.observations.outages.ended_at().map_or(since, |at| since.max(at.min(context.now).trunc_subsecs(3)));
@@ -237,7 +237,7 @@ fn take_missed_conditions<'a>(
         (!hold_duration.is_zero()).then(|| condition.since + hold_duration.as_chrono())
     };
     let mut due_times = observation.ended_conditions.iter().filter_map(|(rule, (_, it))| due_at(*rule, it));
-    if due_times.any(|at| clusters::may_be_behind(cluster, at, context)) {
+    if due_times.any(|at| outages::may_be_behind(cluster, at, context)) {
         return Vec::new();
     }
     let outage = context.observations.clusters.get(cluster).and_then(|cluster| cluster.outages.latest());
@@ -300,7 +300,7 @@ fn is_due(monitor: &str, cluster: &str, rule: &RulePlan, since: DateTime<Utc>, c
     context.has_reached(due_at)
         && (is_confirmed
             || context.observations.unreachable_cluster(cluster).is_none()
-                && !clusters::may_be_behind(cluster, due_at, context)
+                && !outages::may_be_behind(cluster, due_at, context)
                 && !request_evaluation(monitor, due_at, context))
 }
 

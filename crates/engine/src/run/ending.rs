@@ -4,7 +4,7 @@ use chrono::TimeDelta;
 
 use super::{excluded_time, section};
 use crate::{
-    Context, loads, monitor,
+    Context, loads, monitor, terminate,
     verdict::{self, checks},
 };
 use soak_api::{
@@ -95,14 +95,6 @@ pub(super) fn check_completion(plan: &Plan, status: &mut RunState, context: &mut
     };
     if let Some((reason, message)) = result {
         terminate(status, reason, &message, context);
-    }
-}
-
-/// Sets the reason for which the run ends, unless the run has one already.
-pub(crate) fn terminate(status: &mut RunState, reason: impl Into<Reason>, message: &str, context: &Context<'_>) {
-    if status.termination.is_none() {
-        status.termination =
-            Some(Termination { reason: reason.into(), message: text::cut(message, 1_024), at: context.now });
     }
 }
 

@@ -25,11 +25,13 @@ pub(crate) mod phase;
 pub(crate) mod records;
 pub(crate) mod section;
 pub(crate) mod step;
+pub(crate) mod stored_times;
+pub(crate) mod totals;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{Context, loads, monitor};
-use crate::{time::clock_skew, verdict::checks};
+use crate::{terminate, time::clock_skew, verdict::checks};
 use ending::{check_completion, check_interruption, finish, store_summary_and_finish};
 use soak_api::{
     Reason, RunState,
@@ -38,8 +40,6 @@ use soak_api::{
     spec::{soakrun::SuspendedTimePolicy, step::DeleteAfter},
 };
 use soak_plan::{Effect, ObjectEvent, ObjectEventType, Plan, PlanError, Validation};
-
-pub(super) use ending::terminate;
 
 /// Time that a run waits for missing permissions, service accounts and custom resource definitions. After it, the run fails.
 const VALIDATION_TIMEOUT: TimeDelta = TimeDelta::minutes(5);
@@ -66,7 +66,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
         context.request(Effect::Validate);
         return conditions::update(Some(plan), status, context);
     }
-    clock_skew::correct(plan, status, context.now);
+    stored_times::correct(plan, status, context.now);
     clusters::update_status(plan, status, context);
     let stored_alerts = status.alerts.clone();
     monitor::advance(plan, status, context);
@@ -219,7 +219,7 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     if !status.validated && status.termination.is_none() {
         return validate(status, context);
     }
-    loads::advance(plan, status, context);
+    checks::add_loads(plan, &loads::advance(plan, status, context), status, context);
     if status.current_section.is_some() {
         check_active_deadline(plan, status, context);
         return section::advance(plan, status, context);

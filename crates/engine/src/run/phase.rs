@@ -2,24 +2,21 @@
 
 mod timeout;
 
-use std::collections::BTreeMap;
-
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
-    clusters, objects,
+    objects,
     step::{self, StepInput},
 };
-use crate::{Context, monitor, verdict::faults};
+use crate::{Context, SectionContext, attempt_key, faults, monitor, roles, time::outages};
 use soak_api::{
     Reason,
     checkpoint::{Failure, Outcome, PhaseStatus, StepState, StepStatus, TrackedObject},
     spec::step::{Runner, StopBehavior},
 };
-use soak_expr::{ExprError, Scope};
+use soak_expr::Scope;
 use soak_plan::{
-    StepKey, StepObservation, explain_missing_output,
-    monitor::MonitorPlan,
+    StepKey, StepObservation,
     run::{PhasePlan, StepGroup, StepPlan, classify::is_interruption},
 };
 use timeout::{check_timeout, is_searching_after_restart, is_searching_steps};
@@ -31,21 +28,6 @@ const OBSERVATION_TIMEOUT: TimeDelta = TimeDelta::seconds(15);
 
 /// Text to add to a timeout message if an outage may have caused the timeout.
 const OUTAGE_NOTE: &str = "; the operator was down or its requests failed for a part of this time";
-
-/// Data of the current section that its phases need.
-pub(crate) struct SectionContext<'a> {
-    /// Key of the section. Phase, step and attempt are empty.
-    pub key: StepKey,
-    pub scope: &'a Scope,
-    pub roles: &'a BTreeMap<String, String>,
-    pub monitors: &'a [MonitorPlan],
-    /// Whether the phase uses `scope`.
-    pub evaluates_expressions: bool,
-    /// Failure for which the section must stop.
-    pub stop_reason: Option<&'a Failure>,
-    /// Whether the run is suspended, so that no steps start.
-    pub suspended: bool,
-}
 
 impl SectionContext<'_> {
     fn step_input<'a>(&'a self, phase: &PhasePlan, plan: &'a StepPlan, cause: Option<&'a Failure>) -> StepInput<'a> {
@@ -188,7 +170,7 @@ pub(crate) fn advance(
                 step::fail(status, reason, &problem, context.now);
             } else if starts && is_wanted(step_plan, status, &step_plan.scope(section.scope), context) {
                 let input = section.step_input(plan, step_plan, None);
-                step::start(&input, status, clusters::step_cluster(step_plan, section.roles), tracked, context);
+                step::start(&input, status, roles::step_cluster(step_plan, section.roles), tracked, context);
                 // A step can finish when it starts, such as a sleep of zero seconds.
                 step::observe(&input, status, context);
             }
@@ -242,9 +224,9 @@ fn is_phase_wanted(
     }
     let result = match monitor::find_failure(section, &std::iter::once(when), context) {
         Some(failure) => Err(failure),
-        None => {
-            when.evaluate(section.scope).map_err(|error| (Reason::InvalidExpression, explain(&error, section.scope)))
-        }
+        None => when
+            .evaluate(section.scope)
+            .map_err(|error| (Reason::InvalidExpression, step::explain(&error, section.scope))),
     };
     match result {
         Ok(true) => return true,
@@ -277,9 +259,9 @@ fn awaits_observation(plan: &PhasePlan, phase: &PhaseStatus, section: &StepKey, 
         if behavior.runner != Runner::Pod && behavior.stop != StopBehavior::Revert {
             let awaits_cluster = step.cluster.as_deref().is_some_and(|name| {
                 step::describe_unreachable_cluster(step, context).is_some()
-                    || clusters::may_be_behind(name, finished_at, context)
+                    || outages::may_be_behind(name, finished_at, context)
             });
-            if is_unknown || awaits_cluster || step::is_outdated(step, context) {
+            if is_unknown || awaits_cluster || outages::is_outdated(step, context) {
                 return true;
             }
         }
@@ -331,18 +313,13 @@ fn is_wanted(step_plan: &StepPlan, status: &mut StepStatus, scope: &Scope, conte
                 return false;
             }
             Err(error) => {
-                let message = format!("when: {}", explain(&error, scope));
+                let message = format!("when: {}", step::explain(&error, scope));
                 step::fail(status, Reason::InvalidExpression, &message, context.now);
                 return false;
             }
         }
     }
     true
-}
-
-/// Describes the error of an expression.
-pub(crate) fn explain(error: &ExprError, scope: &Scope) -> String {
-    explain_missing_output(error, scope).unwrap_or_else(|| error.to_string())
 }
 
 fn find_failure(
@@ -400,11 +377,6 @@ fn failure_of_late_retry(plan: &PhasePlan, steps: &[StepStatus]) -> Option<Failu
     };
     plan.rules.classify(&mut failure);
     Some(failure)
-}
-
-/// Returns the key of a step's current attempt.
-pub(crate) fn attempt_key(plan: &PhasePlan, step: &StepStatus, section: &StepKey) -> StepKey {
-    StepKey { phase: plan.name.clone(), step: step.name.clone(), attempt: step.attempt, ..section.clone() }
 }
 
 /// Returns the failure of a step with the name of the step in its message.

@@ -2,15 +2,11 @@
 
 use chrono::{SubsecRound, TimeDelta};
 
-use super::{
-    hold, objects,
-    phase::{self, SectionContext},
-    records, step,
-};
+use super::{hold, objects, phase, records, step};
 use crate::{
-    Context, backoff, loads, monitor, run,
+    Context, SectionContext, backoff, faults, loads, monitor,
+    run::totals,
     time::{delays, outages},
-    verdict::{faults, totals},
 };
 use soak_api::{
     Reason, RunState,
@@ -334,7 +330,7 @@ fn ensure_record_stored(
         RecordObservation::Failing { message } if is_current => {
             let message = message.clone();
             if context.has_reached(section.finished_at.unwrap_or(context.now) + RECORD_TIMEOUT) {
-                run::terminate(
+                crate::terminate(
                     status,
                     Reason::InfrastructureError,
                     &format!("failed to store a record for one hour: {message}"),

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::objects;
-use crate::{Context, backoff};
+use crate::{Context, backoff, time::outages::is_outdated};
 use result::{check_assertions, finish_attempt};
 use retry::{count_failure, record_lost_attempt, retry_or_fail};
 use soak_api::{
@@ -18,9 +18,9 @@ use soak_api::{
     spec::step::{Awaits, InjectStep, Runner, StartBehavior},
     text,
 };
-use soak_expr::Scope;
+use soak_expr::{ExprError, Scope};
 use soak_plan::{
-    Effect, StepKey, StepObservation, StepResult,
+    Effect, StepKey, StepObservation, StepResult, explain_missing_output,
     run::{StepPlan, classify::is_outage, names::attempt_name},
 };
 use stopping::{check_timeout, continue_stopping, finish_stopping, finish_unstarted};
@@ -199,11 +199,6 @@ pub(crate) fn describe_lost_cluster(step: &StepStatus, context: &Context<'_>) ->
 /// Returns the message of a step, formatted as a suffix for another message.
 fn describe_last_status(step: &StepStatus) -> String {
     if step.message.is_empty() { String::new() } else { format!("; last status: {}", step.message) }
-}
-
-/// Returns whether the operator doesn't know the current state of a running step.
-pub(crate) fn is_outdated(step: &StepStatus, context: &Context<'_>) -> bool {
-    context.observations.outdated_steps.iter().any(|key| key.step == step.name && key.attempt == step.attempt)
 }
 
 /// Updates a live step from its observation.
@@ -438,4 +433,9 @@ fn set_message(step: &mut StepStatus, reason: impl Into<Reason>, message: &str) 
         step.reason = reason.into();
         step.message = text::cut(message, text::MESSAGE);
     }
+}
+
+/// Describes the error of an expression.
+pub(crate) fn explain(error: &ExprError, scope: &Scope) -> String {
+    explain_missing_output(error, scope).unwrap_or_else(|| error.to_string())
 }

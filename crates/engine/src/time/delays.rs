@@ -2,10 +2,8 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use crate::{
-    Context,
-    run::{phase::attempt_key, step},
-};
+use super::outages;
+use crate::{Context, attempt_key};
 use soak_api::{
     Reason,
     checkpoint::{PhaseStatus, SectionStatus, StepState, StepStatus},
@@ -111,7 +109,7 @@ impl UnfinishedStep<'_> {
             ) => true,
             // The injection exists, but its requests fail.
             (action, StepObservation::Pending { .. }) if action.injection().is_some() => return status.started_at,
-            _ if step::is_outdated(status, context) => true,
+            _ if outages::is_outdated(status, context) => true,
             (_, observation) => matches!(observation, StepObservation::Unknown | StepObservation::Searching),
         };
         status.started_at.filter(|_| is_starting && status.running_at.is_none())

@@ -1,15 +1,19 @@
-//! Durations that outages make unknown. One rule applies to phases and to recoveries: [`hides`].
+//! Consequences of outages: which durations are unknown ([`hides`]), and whether the operator's view is current.
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use crate::{Context, run::clusters};
+use crate::{Context, roles};
 use soak_api::{
     Reason, RunState,
-    checkpoint::SectionStatus,
+    checkpoint::{SectionStatus, StepStatus},
     outages::{self, Outages, Period},
     spec::step::StartBehavior,
 };
-use soak_plan::run::{PhasePlan, StepPlan};
+use soak_plan::{
+    Effect,
+    protocol::observations::CATCH_UP_TIME,
+    run::{PhasePlan, StepPlan},
+};
 
 /// Returns whether the outages within `period` make a duration unknown. The operator knows nothing about the time before `since`, when it
 /// started, so all of that time counts as an outage.
@@ -30,7 +34,7 @@ pub(crate) fn judge_phase(plans: &[PhasePlan], section: &mut SectionStatus, run:
         (!step.background || is_stopped) && !step.action.runs_on_operator_cluster()
     };
     let steps = plans.iter().filter(|plan| plan.name == phase.name).flat_map(|plan| &plan.steps).filter(is_awaited);
-    for cluster in steps.filter_map(|step| observations.clusters.get(&clusters::step_cluster(step, &run.roles)?)) {
+    for cluster in steps.filter_map(|step| observations.clusters.get(&roles::step_cluster(step, &run.roles)?)) {
         log = log.and(&cluster.outages);
         if let Some(since) = cluster.outages.ended_at().filter(|_| !cluster.reachable) {
             log.add(since..context.now);
@@ -49,4 +53,29 @@ pub(crate) fn judge_phase(plans: &[PhasePlan], section: &mut SectionStatus, run:
     // After the phase has finished, the cycle can still wait for its monitors and its objects.
     let is_final = phase.had_outage && phase.outcome.is_some();
     phase.had_outage = is_final || hides(log, observations.since, &period, period.end - period.start);
+}
+
+/// Duration for which a successful check of a cluster remains valid.
+const CHECK_VALIDITY: TimeDelta = TimeDelta::seconds(1);
+
+/// Maximum time in which the operator notices that a cluster hangs.
+pub(crate) const MAX_DETECTION_TIME: TimeDelta = TimeDelta::seconds(25);
+
+/// Returns whether the watches of a reachable cluster may still show a state older than `at`. The watches of a cluster that
+/// hangs keep their last state without an error, so this requests a check of the cluster if necessary.
+pub(crate) fn may_be_behind(name: &str, at: DateTime<Utc>, context: &mut Context<'_>) -> bool {
+    let Some(cluster) = context.observations.clusters.get(name).filter(|cluster| cluster.reachable) else {
+        return false;
+    };
+    if cluster.checked_at.is_some_and(|checked| checked + CHECK_VALIDITY < at) {
+        context.request(Effect::CheckCluster(name.to_owned()));
+        return true;
+    }
+    let outage = cluster.outages.latest().filter(|outage| outage.start <= at);
+    outage.is_some_and(|outage| !context.has_reached((outage.end + CATCH_UP_TIME).min(at + MAX_DETECTION_TIME)))
+}
+
+/// Returns whether the operator doesn't know the current state of a running step.
+pub(crate) fn is_outdated(step: &StepStatus, context: &Context<'_>) -> bool {
+    context.observations.outdated_steps.iter().any(|key| key.step == step.name && key.attempt == step.attempt)
 }

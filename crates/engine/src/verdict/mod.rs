@@ -3,10 +3,9 @@
 //! This folder reads finished sections. It may use the results of loads and monitors, but advances nothing.
 
 pub(crate) mod checks;
-pub(crate) mod faults;
-pub(crate) mod totals;
 
 use super::{loads, monitor};
+use crate::faults;
 use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
     Reason, RunState,

@@ -4,7 +4,7 @@
 use cel::common::ast::{Expr, IdedExpr, LiteralValue, operators};
 use serde::{Deserialize, de::value};
 
-use super::types::Type;
+use crate::types::Type;
 use soak_api::{
     Reason,
     checkpoint::{FailureClass, Outcome, StepState},

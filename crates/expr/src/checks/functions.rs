@@ -3,7 +3,7 @@
 //! The interpreter resolves functions only during evaluation. This table lets the parser reject unknown names and certain type errors. A
 //! test compares it with the interpreter's environment.
 
-use super::types::Type::{
+use crate::types::Type::{
     self, Bool, Bytes, Double, Duration, Dyn, Int, List, Map, Optional, Quantity, String, Timestamp, Uint,
 };
 

@@ -5,7 +5,6 @@
 pub(crate) mod constants;
 pub(crate) mod fields;
 pub(crate) mod functions;
-pub(crate) mod types;
 
 use std::collections::BTreeSet;
 
@@ -18,11 +17,13 @@ use super::{
     error::{Quoted, SourceLocation},
     variables::{OwnedReference, closest_match},
 };
-use crate::library::operands::find_mistake;
+use crate::{
+    library::operands::find_mistake,
+    types::{Type, infer_binary},
+};
 use constants::check_constant;
 use fields::Field;
 use functions::{CallStyle, Function};
-use types::{Type, infer_binary};
 
 const DASH_HINT: &str = "; a name with a `-` needs brackets and quotes, as in steps[\"load-test\"]";
 

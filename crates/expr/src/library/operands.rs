@@ -15,7 +15,7 @@ use cel::{
 };
 
 use super::environment::{Arguments, FunctionResult};
-use crate::{checks::types::Type, meter::LOOKUPS};
+use crate::{meter::LOOKUPS, types::Type};
 
 /// Name of the function that checks both operands of `==`, `!=` or `in` if one is a parameter or a label.
 /// In standard CEL, `3 == "3"` is false without an error.

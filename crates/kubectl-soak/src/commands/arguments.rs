@@ -2,9 +2,10 @@
 
 use std::{convert::Infallible, ffi::OsString, path::PathBuf};
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Args, Parser, Subcommand};
 
 use super::{get, start};
+use crate::output::print::DataFormat;
 use soak_api::Duration;
 
 const EXIT_CODES: &str = "Exit codes:
@@ -40,13 +41,6 @@ pub(crate) struct ClusterOptions {
     /// User to impersonate, such as `system:serviceaccount:shop:pipeline`.
     #[arg(long = "as", global = true, value_name = "USER")]
     pub(crate) user: Option<String>,
-}
-
-/// Format of structured data.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum DataFormat {
-    Json,
-    Yaml,
 }
 
 #[derive(Debug, Subcommand)]

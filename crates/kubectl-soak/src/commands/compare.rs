@@ -2,14 +2,11 @@
 
 use std::process::ExitCode;
 
-use super::{
-    arguments::DataFormat,
-    records::{read_records, read_summaries, warn_about_missing_records},
-};
+use super::records::{read_records, read_summaries, warn_about_missing_records};
 use crate::{
     cluster::Cluster,
     error::CliError,
-    output::print::{print, print_data, warn},
+    output::print::{DataFormat, print, print_data, warn},
     report::{self, RunRecords},
 };
 

@@ -27,10 +27,10 @@ use serde_json::{Value, json};
 use crate::{
     cluster::Cluster,
     error::CliError,
-    output::print::{print, print_data, print_raw, warn},
+    output::print::{DataFormat, print, print_data, print_raw, warn},
 };
 pub use arguments::Arguments;
-use arguments::{ClusterCommand, ClusterOptions, Command, DataFormat, DebugCommand};
+use arguments::{ClusterCommand, ClusterOptions, Command, DebugCommand};
 use control::{control, started, wait_for_verdict, write_report};
 use records::{read_baseline, read_records, read_report_records, read_run};
 use soak_limits::clock;

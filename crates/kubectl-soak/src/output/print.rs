@@ -4,7 +4,8 @@ use std::io::{self, ErrorKind, Write};
 
 use serde::Serialize;
 
-use crate::{commands::arguments::DataFormat, error::CliError};
+use crate::error::CliError;
+use clap::ValueEnum;
 
 /// Writes a result. `println!` panics if its reader has closed the pipe, as `head` does.
 pub(crate) fn print(text: &str) -> Result<(), CliError> {
@@ -54,4 +55,11 @@ fn check_written(result: io::Result<()>) -> Result<(), CliError> {
 /// Writes a line to standard error. Nothing can report a failure to do so.
 pub(crate) fn warn(line: std::fmt::Arguments<'_>) {
     let _ = writeln!(io::stderr(), "{}", soak_api::text::printable(&line.to_string()).replace('\n', " "));
+}
+
+/// Format of structured data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum DataFormat {
+    Json,
+    Yaml,
 }

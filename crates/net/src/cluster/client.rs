@@ -31,7 +31,7 @@ use tower::{BoxError, Service, ServiceBuilder};
 use super::{error::DeadlineExceeded, heartbeat, object::MAX_UID};
 use crate::{
     cluster::pages::PAGE_SIZE,
-    request::{Networks, TENANT_HEADER, TENANT_HEADER_VALUE},
+    networks::{Networks, TENANT_HEADER, TENANT_HEADER_VALUE},
 };
 use soak_api::{
     limits::{MAX_TREE, TooLarge, enforced, tree_bytes},

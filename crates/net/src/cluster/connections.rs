@@ -15,11 +15,8 @@ use super::{
     pods::AbortOnDrop,
     remote,
 };
-use crate::request::Networks;
-use soak_api::{
-    Reason,
-    checkpoint::{ClusterObservation, is_same_cluster},
-};
+use crate::networks::Networks;
+use soak_api::checkpoint::{ClusterObservation, is_same_cluster};
 use soak_limits::fair::{self, NAMESPACE};
 
 /// Reference to a kubeconfig.
@@ -164,7 +161,7 @@ impl RemoteLease {
 
     /// Sets the reason why the connection is unavailable.
     #[cfg(any(test, feature = "testing"))]
-    pub fn set_reason(&self, reason: impl Into<Reason>) {
+    pub fn set_reason(&self, reason: impl Into<soak_api::Reason>) {
         lock(&self.connection.state).health.reason = reason.into();
     }
 }

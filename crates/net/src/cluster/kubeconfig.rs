@@ -8,7 +8,7 @@ use kube::{
 };
 use serde_saphyr::budget::{Budget, parse_yaml};
 
-use crate::request::Networks;
+use crate::networks::Networks;
 use soak_api::limits::tree_bytes;
 
 /// Maximum length of a kubeconfig in bytes.

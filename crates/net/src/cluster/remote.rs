@@ -28,7 +28,7 @@ use super::{
     pods::AbortOnDrop,
     watch_loop::{WatchSelector, watch_objects},
 };
-use crate::request::Networks;
+use crate::networks::Networks;
 use soak_api::{
     Reason,
     checkpoint::{ClusterObservation, is_same_cluster},

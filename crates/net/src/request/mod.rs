@@ -2,7 +2,6 @@
 //!
 //! This folder may use the clients of clusters, for requests to Services.
 
-mod address;
 mod body;
 mod service;
 
@@ -23,14 +22,9 @@ use soak_limits::{
     memory::{CacheMemory, OutOfMemory},
 };
 
-pub use address::{HostError, Networks};
+use crate::networks::{HostError, Networks, TENANT_HEADER, TENANT_HEADER_VALUE};
 pub use service::ServiceRequest;
 
-/// Header of all requests to servers that tenants have chosen. The operator rejects requests for its own metrics with this header, because
-/// tenants could otherwise read them with an `http` step.
-pub const TENANT_HEADER: HeaderName = HeaderName::from_static("soak-tenant-request");
-/// Value of [`TENANT_HEADER`].
-pub(crate) const TENANT_HEADER_VALUE: HeaderValue = HeaderValue::from_static("true");
 /// Maximum length of a URL in bytes. Errors quote parts of it.
 const MAX_URL: usize = 32 << 10;
 const MAX_REDIRECTS: usize = 5;

@@ -4,7 +4,10 @@ use std::fmt::Write;
 
 use sha2::{Digest, Sha256};
 
-use crate::run::{PlanError, RESPONSE_FIELDS, check_field};
+use crate::{
+    PlanError,
+    error::{RESPONSE_FIELDS, check_field},
+};
 use soak_api::{
     Duration, FailureInjectionSpec,
     spec::{

@@ -2,7 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::run::{PlanError, RESPONSE_FIELDS, check_field};
+use crate::{
+    PlanError,
+    error::{RESPONSE_FIELDS, check_field},
+};
 use soak_api::{
     Duration, Reason,
     spec::{

@@ -5,8 +5,11 @@ use std::sync::Arc;
 use chrono::NaiveDate;
 use serde_json::Value;
 
-use super::{LoadPlan, PhasePlan, PlanError, thresholds::Scale};
-use crate::monitor::{MonitorPlan, RESOURCES, Source};
+use super::{LoadPlan, PhasePlan, thresholds::Scale};
+use crate::{
+    PlanError,
+    monitor::{MonitorPlan, RESOURCES, Source},
+};
 use soak_analysis::Range;
 use soak_api::{
     spec::criteria::{AcceptedRegression, Check, Statistic},

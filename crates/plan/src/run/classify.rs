@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use super::check_field;
-use crate::PlanError;
+use crate::{PlanError, error::check_field};
 use soak_api::{
     Reason,
     checkpoint::{Failure, FailureClass},

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{MonitorPlan, PhasePlan, PlanError, references::check_unique};
+use super::{MonitorPlan, PhasePlan, references::check_unique};
+use crate::PlanError;
 use soak_api::{
     SoakRunSpec,
     spec::{

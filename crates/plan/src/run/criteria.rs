@@ -3,12 +3,15 @@
 use std::sync::Arc;
 
 use super::{
-    CheckPlan, LoadPlan, MetricSource, PhasePlan, PlanError, StepPlan,
+    CheckPlan, LoadPlan, MetricSource, PhasePlan, StepPlan,
     checks::Metrics,
     parse_fraction,
     references::{KnownNames, RESULTS, check_unique},
 };
-use crate::monitor::{MonitorPlan, Source};
+use crate::{
+    PlanError,
+    monitor::{MonitorPlan, Source},
+};
 use soak_api::{
     SoakRunSpec,
     spec::criteria::{Baseline, Coverage, Criteria, EarlyStop, MAX_CHECKS, MAX_COVERAGE, Statistic},

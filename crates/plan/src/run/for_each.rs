@@ -7,7 +7,8 @@ use std::{
 
 use serde_json::{Value, json};
 
-use super::{PlanError, template::parse_template};
+use super::template::parse_template;
+use crate::PlanError;
 use soak_api::{
     SoakRunSpec,
     limits::{MAX_TREE, enforced, tree_bytes},

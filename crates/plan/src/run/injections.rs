@@ -1,6 +1,7 @@
 //! Injections of a run. They are steps that are not part of the sequence of their phase.
 
-use super::{InjectionTiming, PhasePlan, PlanError, StepGroup, parse_fraction, references::KnownNames, step};
+use super::{InjectionTiming, PhasePlan, StepGroup, parse_fraction, references::KnownNames, step};
+use crate::PlanError;
 use soak_api::{
     Duration, StepBody,
     spec::{fields::check_injection, soakrun::RunInjection, step::InjectStep},

@@ -3,11 +3,12 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use super::{
-    MetricSource, PhasePlan, Plan, PlanError, StepPlan,
+    MetricSource, PhasePlan, Plan, StepPlan,
     references::{KnownNames, check_unique},
     step::parse_step,
     steps_with_paths,
 };
+use crate::PlanError;
 use soak_analysis::load::{MAX_NAMES, Tick};
 use soak_api::{
     Duration, SoakRunSpec, StepBody,

@@ -25,27 +25,27 @@ use std::{collections::BTreeMap, sync::Arc};
 use sha2::{Digest, Sha256};
 
 use super::{FailureRules, monitor::MonitorPlan};
+use crate::PlanError;
 use phase::{parse_phases, parse_section, parse_setup};
 use soak_api::{
     Duration, Retry, SoakRunSpec, Step,
     checkpoint::{MAX_STEPS, SectionKind},
     limits::tree_bytes,
     spec::{
-        fields::UnknownField,
         monitor::{MAX_MONITORS, Monitor},
         object_store::DEFAULT_MAX_PENDING_RECORDS,
         soakrun::{FailurePolicy, Retention},
         step::{Action, StartBehavior},
     },
 };
-use soak_expr::{Condition, ExprError, VariableNames};
+use soak_expr::{Condition, VariableNames};
 
 pub use checks::{AcceptedPlan, CheckPlan, LoadFigure, MetricPlan, MetricSource};
 pub use clusters::{ClusterPlan, ClusterPlans};
 pub use criteria::{CoveragePlan, CriteriaPlan};
 pub use for_each::StepItem;
 pub use loads::LoadPlan;
-pub(super) use references::{RESPONSE_FIELDS, check_field, resolve_parameters};
+pub(super) use references::resolve_parameters;
 pub use step::{AssertionPlan, InjectionTiming, StepPlan};
 
 pub use phase::{PhasePlan, StepGroup};
@@ -61,8 +61,6 @@ const DEFAULT_CLEANUP_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 const DEFAULT_BACKOFF: Duration = Duration::from_secs(1);
 /// Number of copies of the parameters that count towards the memory of a plan. Each running step has one.
 const PARAMETER_COPIES: usize = 8;
-/// Maximum length of the path and of the problem of an error, in bytes. Both can quote the spec, and errors are cached.
-const MAX_ERROR_PART: usize = 2_048;
 /// Maximum memory for the samples of a check, in the status and in its monitor.
 const CHECK_BYTES: usize = 48 << 10;
 /// Memory for the results of a load in the status.
@@ -73,31 +71,6 @@ const MONITOR_BYTES: usize = 16 << 10;
 const STEP_STATUS_BYTES: usize = 6 << 10;
 /// Memory for the small requests and responses of a step that runs at the same time as others. Only large ones are counted separately.
 const CONCURRENT_STEP_BYTES: usize = 32 << 10;
-
-/// Invalid field of a spec.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{path}: {problem}")]
-pub struct PlanError {
-    /// Path of the field, such as `spec.phases[2].steps[0].name`.
-    pub path: String,
-    /// Description of the problem and the accepted values.
-    pub problem: String,
-}
-
-impl PlanError {
-    pub fn new(path: impl Into<String>, problem: impl Into<String>) -> Self {
-        let [path, problem] = [path.into(), problem.into()].map(|part| soak_api::text::cut(&part, MAX_ERROR_PART));
-        Self { path, problem }
-    }
-
-    pub(super) fn unknown_field(UnknownField { path, problem }: UnknownField) -> Self {
-        Self::new(path, problem)
-    }
-
-    pub(super) fn expression(path: impl Into<String>, error: &ExprError) -> Self {
-        Self::new(path, error.to_string())
-    }
-}
 
 /// Parsed retry rule.
 #[derive(Clone, Debug)]

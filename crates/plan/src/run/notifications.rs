@@ -1,6 +1,7 @@
 //! Checks of the template for notifications. It is evaluated for each notification, so the plan doesn't contain it.
 
-use super::{PlanError, references::KnownNames};
+use super::references::KnownNames;
+use crate::PlanError;
 use soak_api::spec::notifications::{Notifications, ReceiverType};
 use soak_expr::{VariableNames, check_json};
 

@@ -1,12 +1,12 @@
 //! Parsed phases. The setup and the cleanup have one phase each.
 
 use super::{
-    CLEANUP, PlanError, RetryPlan, SETUP,
+    CLEANUP, RetryPlan, SETUP,
     for_each::StepItem,
     parse_retry, references,
     step::{self, StepPlan},
 };
-use crate::FailureRules;
+use crate::{FailureRules, PlanError};
 use soak_api::{
     Duration, Phase, Step,
     checkpoint::{StepState, StepStatus},

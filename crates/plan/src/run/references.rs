@@ -9,10 +9,14 @@ use serde_json::Value;
 
 use super::{
     super::FailureRules,
-    ClusterPlans, PlanError, base_variables,
+    ClusterPlans, base_variables,
     for_each::{self, Item},
     notifications::NOTIFICATION_FIELDS,
     step::AssertionPlan,
+};
+use crate::{
+    PlanError,
+    error::{RESPONSE_FIELDS, check_field},
 };
 use soak_api::{
     SoakRunSpec,
@@ -33,10 +37,6 @@ const MAX_PARAMETER_BYTES: usize = 256 << 10;
 /// Variables with measurements. Only the conditions that the engine evaluates can read them.
 pub(super) const RESULTS: [&str; 2] = ["monitors", "loads"];
 
-/// Fields of the variable `response`.
-pub(crate) const RESPONSE_FIELDS: (&str, &[&str]) =
-    ("response", &["status", "headers", "body", "json", "durationMilliseconds", "error"]);
-
 /// Fields of the variables that are the same in all runs.
 const FIXED_FIELDS: [(&str, &[&str]); 5] = [
     ("run", &["name", "namespace", "uid", "attempt", "serviceAccountName", "succeeded", "failed", "seed"]),
@@ -45,23 +45,6 @@ const FIXED_FIELDS: [(&str, &[&str]); 5] = [
     NOTIFICATION_FIELDS,
     RESPONSE_FIELDS,
 ];
-
-/// Returns an error if a reference has an unknown field. Without this check, a condition with a misspelled field would never be met.
-/// `fields` contains variables with all of their fields. References to other variables are not checked.
-pub(crate) fn check_field(
-    Reference { variable, field, optional }: Reference<'_>,
-    fields: &[(&str, &[&str])],
-    path: &str,
-) -> Result<(), PlanError> {
-    let known = fields.iter().find(|(name, _)| *name == variable).map(|(_, known)| *known);
-    match (field, known) {
-        (Some(field), Some(known)) if !optional && !known.contains(&field) => {
-            let problem = format!("{variable}.{field}: no such field (available: {})", known.join(", "));
-            Err(PlanError::new(path, problem))
-        }
-        _ => Ok(()),
-    }
-}
 
 /// Parameters, clusters and roles, and the steps and phases that were parsed so far.
 pub(super) struct KnownNames<'a> {

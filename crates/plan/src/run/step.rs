@@ -6,12 +6,13 @@ use serde_json::Value;
 
 use super::{
     super::{FailureRules, injection::draw},
-    LoadPlan, PlanError, RetryPlan, StepGroup,
+    LoadPlan, RetryPlan, StepGroup,
     for_each::{Item, StepItem},
     parse_retry,
     references::{KnownNames, check_unique},
     timeouts::DEFAULT_TIMEOUT,
 };
+use crate::PlanError;
 use soak_api::{
     Duration, ParallelStep, Step, StepBody,
     spec::{

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::PlanError;
+use crate::PlanError;
 use soak_analysis::Range;
 use soak_api::{
     Duration, format,

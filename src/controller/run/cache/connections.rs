@@ -125,7 +125,7 @@ mod tests {
     use tower::BoxError;
 
     use super::*;
-    use soak_net::{cluster::WakeupKind, request::Networks};
+    use soak_net::{cluster::WakeupKind, networks::Networks};
 
     /// Returns a client whose server never responds.
     fn client() -> Client {

@@ -28,7 +28,7 @@ use tracing::warn;
 use super::uploads::{self, UploadContext, UploadHandle, Uploadable, Uploads};
 use crate::controller::run::{
     context::{RunContext, TaskContext},
-    results::redaction::Redactor,
+    redaction::Redactor,
 };
 use helper::{HELPER_TIMEOUT, HelperState, POD_DELETED, helper_state, helper_timeout};
 use soak_actions::steps;

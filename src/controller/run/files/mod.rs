@@ -1,8 +1,7 @@
-//! Logs and artifacts of steps, and their uploads.
+//! Streams of logs, artifacts of steps, and their uploads.
 //!
-//! This folder may use the context and the cache of a run, and `soak-store`.
+//! This folder may use the context of a run, the redaction and `soak-store`.
 
 pub(crate) mod artifacts;
-pub(crate) mod logs;
 pub(crate) mod streams;
 pub(crate) mod uploads;

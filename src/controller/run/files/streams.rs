@@ -4,21 +4,20 @@
 //! Objects can't be extended, so each upload replaces the file. It contains only the start and the end of the log and
 //! is compressed. After a restart, the operator reads the logs again.
 
-use std::{sync::Arc, time::Duration};
+use std::{io::Write, sync::Arc, time::Duration};
 
+use flate2::{Compression, write::GzEncoder};
 use futures::AsyncReadExt;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::warn;
 
-use super::{
-    logs,
-    uploads::{self, UploadContext, UploadHandle, Uploadable, Uploads},
-};
-use crate::controller::run::context::RunContext;
+use super::uploads::{self, UploadContext, UploadHandle, Uploadable, Uploads};
+use crate::controller::run::{context::RunContext, redaction::Redactor};
 use soak_actions::steps::{self, ContainerLog};
 use soak_api::{SoakRun, records::LogRecord};
+use soak_expr::blocking;
 use soak_net::cluster::{Cluster, connections::RunClusters, error::ApiFailure};
-use soak_store::StoreError;
+use soak_store::{RecordPart, StoreError};
 
 /// Memory for a log and its compressed copy, in bytes. If the namespace has no memory left, the log is read when the
 /// section has finished.
@@ -47,7 +46,7 @@ pub fn follow_logs(streams: &LogStreams, ctx: &Arc<RunContext>, run: &SoakRun, c
         if !pod.has_started() {
             continue;
         }
-        let file = logs::file_name(uploads::record_part(&of), &of.phase, &of.step, of.attempt);
+        let file = file_name(uploads::record_part(&of), &of.phase, &of.step, of.attempt);
         let started = streams.start((&pod.namespace, &pod.name), of, LOG_BYTES, |handle| {
             let follower = LogFollower {
                 context: UploadContext::new(ctx, run),
@@ -166,7 +165,7 @@ impl LogFollower {
     async fn upload(&self, log: &ContainerLog) -> Result<(), StoreError> {
         let Some((objects, run)) = self.context.destination().await? else { return Ok(()) };
         let redactor = self.context.redactor().await;
-        let content = logs::compress(&redactor, log).map_err(|error| StoreError::Permanent(error.to_string()))?;
+        let content = compress(&redactor, log).map_err(|error| StoreError::Permanent(error.to_string()))?;
         objects.write_file(&run, &self.file, content).await
     }
 }
@@ -180,4 +179,18 @@ impl Uploadable for LogUpload<'_> {
     async fn upload(&self) -> Result<(), StoreError> {
         self.follower.upload(self.log).await
     }
+}
+
+/// Returns the path of a log relative to the directory of the run attempt. Each upload of a log has the same path.
+pub fn file_name(part: RecordPart, phase: &str, step: &str, attempt: u32) -> String {
+    format!("logs/{part}/{phase}/{step}-{attempt}.log.gz")
+}
+
+/// Compresses a log without the values of Secrets.
+pub fn compress(redactor: &Redactor, log: &ContainerLog) -> std::io::Result<Vec<u8>> {
+    blocking::run_blocking(|| {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+        encoder.write_all(redactor.redact(log.text()).as_bytes())?;
+        encoder.finish()
+    })
 }

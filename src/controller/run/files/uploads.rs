@@ -13,7 +13,7 @@ use tokio::{
 
 use crate::controller::run::{
     context::{self, RunContext, run_identity},
-    results::redaction::{self, Redactor},
+    redaction::{self, Redactor},
 };
 use soak_actions::steps::RunIdentity;
 use soak_api::{

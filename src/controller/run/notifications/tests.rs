@@ -13,7 +13,7 @@ use tokio::{
 use super::*;
 use crate::controller::{Operator, test_operator};
 use soak_api::names::label;
-use soak_net::request::Networks;
+use soak_net::networks::Networks;
 use soak_store::RECORD_KEY;
 
 /// Starts a server that sends the same response to each request, or none if it is empty. Returns its URL and the requests.

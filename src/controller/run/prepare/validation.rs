@@ -3,11 +3,10 @@
 use super::baseline;
 use crate::controller::run::{
     context::{TaskContext, run_identity},
-    notifications,
+    notifications, redaction,
     results::{
         provenance,
         records::{object_store, run_ref},
-        redaction,
     },
 };
 use soak_actions::steps;

@@ -14,10 +14,10 @@ use kube::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::redaction;
 use crate::controller::run::{
     context::{self, RunContext, TaskContext, run_identity},
-    prepare::definitions::Definition,
+    redaction,
+    results::definitions::Definition,
 };
 use lru::LruCache;
 use parking_lot::Mutex;

@@ -11,8 +11,9 @@ use super::provenance;
 use crate::controller::run::{
     cache::{TaskOutput, TaskResult},
     context::{self, TaskContext, run_identity},
-    files::{artifacts, logs},
+    files::artifacts,
     monitors,
+    results::logs,
 };
 use soak_api::{
     RunState,

@@ -1,6 +1,6 @@
 //! `network`: cuts the connections of pods to other addresses.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::collections::BTreeSet;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{
@@ -12,24 +12,17 @@ use serde_json::{Value, json};
 use crate::faults::{
     FaultContext, FaultKind, InjectionError, object_client, parse_selector,
     revert::{helper, network_policy},
+    selection::{addresses, parse_ranges},
 };
 use soak_api::{
     Reason,
     spec::fault::{NetworkFault, PartitionMode},
     status::injection::JournalEntry,
 };
-use soak_helper::Prefix;
 use soak_net::cluster::{error::ApiFailure, kinds::uid, object::is_path_segment, pages::Pages};
 
 /// Maximum number of pods that match the peer selector.
 const MAX_PEERS: usize = 1_000;
-
-/// Checks addresses and CIDR ranges, and returns them as ranges.
-pub(crate) fn parse_ranges(field: &str, ranges: &[String]) -> Result<Vec<String>, InjectionError> {
-    let parsed: Result<Vec<Prefix>, String> = ranges.iter().map(|text| text.parse()).collect();
-    let parsed = parsed.map_err(|error| InjectionError::permanent(Reason::InvalidSpec, format!("{field}: {error}")))?;
-    Ok(parsed.iter().map(ToString::to_string).collect())
-}
 
 /// Returns a running pod with only its name, UID and addresses, because there can be many peers. Returns `None` for other pods. It also
 /// ignores pods with invalid names, because the API server of a tenant can return names of any length.
@@ -44,14 +37,6 @@ fn trim_pod(pod: DynamicObject) -> Option<DynamicObject> {
         metadata,
         data: json!({"status": {"podIPs": addresses}}),
     })
-}
-
-/// Returns the addresses of a pod, which are at most one of each family.
-pub(crate) fn addresses(pod: &DynamicObject) -> Vec<String> {
-    let status = &pod.data["status"];
-    let listed = status["podIPs"].as_array().into_iter().flatten().take(2).filter_map(|it| it["ip"].as_str());
-    let all: BTreeSet<&str> = listed.chain(status["podIP"].as_str()).collect();
-    all.into_iter().filter(|it| it.parse::<IpAddr>().is_ok()).map(str::to_owned).collect()
 }
 
 /// Returns the running pods that the peer selector matches, without the targets.
@@ -112,10 +97,6 @@ impl FaultKind for NetworkFault {
         }
         helper::network_entries(ctx, targets, &helper_arguments(self, &peers)?).await
     }
-}
-
-pub(crate) fn labels(pod: &DynamicObject) -> Value {
-    serde_json::to_value(pod.meta().labels.clone().unwrap_or_default()).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -8,10 +8,10 @@ use kube::{
 };
 use serde_json::{Value, json};
 
-use super::delete;
 use crate::faults::{
     FaultContext, FaultKind, InjectionError, InjectionLimits, TOO_SLOW, injected, injection_failure, parse_selector,
-    read_failure, revert::fields,
+    read_failure,
+    revert::{deletion, fields},
 };
 use soak_api::{
     spec::fault::NodeFault,
@@ -77,7 +77,7 @@ impl FaultKind for NodeFault {
         match target.get().await {
             Ok(Some(pod)) if uid(&pod) == entry.target.uid => {
                 if pod.metadata.deletion_timestamp.is_some() {
-                    return delete::check_stopped(&target, &entry.target.uid).await;
+                    return deletion::check_stopped(&target, &entry.target.uid).await;
                 }
             }
             Ok(_) => return injected("the pod no longer exists"),
@@ -98,7 +98,7 @@ impl FaultKind for NodeFault {
             Err(error) => return injection_failure(&ApiFailure::definite(Class::Invalid, error.to_string())),
         };
         match target.client.request::<Value>(request).await.map_err(ApiFailure::from) {
-            Ok(_) => delete::check_stopped(&target, &entry.target.uid).await,
+            Ok(_) => deletion::check_stopped(&target, &entry.target.uid).await,
             Err(failure) if matches!(failure.class, Class::NotFound | Class::Conflict) => {
                 injected("the pod no longer exists")
             }

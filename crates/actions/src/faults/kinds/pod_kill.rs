@@ -3,7 +3,7 @@
 use kube::api::DynamicObject;
 
 use super::delete;
-use crate::faults::{FaultContext, FaultKind, InjectionError};
+use crate::faults::{FaultContext, FaultKind, InjectionError, revert::deletion};
 use soak_api::{spec::fault::PodKillFault, status::injection::JournalEntry};
 use soak_plan::protocol::injection::EntryObservation;
 
@@ -18,6 +18,6 @@ impl FaultKind for PodKillFault {
 
     async fn inject_once(&self, ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
         let seconds = self.grace_period.map(|grace| u32::try_from(grace.as_std().as_secs()).unwrap_or(u32::MAX));
-        delete::delete_target(ctx, entry, if self.force { Some(0) } else { seconds }).await
+        deletion::delete_target(ctx, entry, if self.force { Some(0) } else { seconds }).await
     }
 }

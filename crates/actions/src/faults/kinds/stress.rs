@@ -6,8 +6,7 @@ use chrono::{SecondsFormat, TimeDelta};
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
-use super::resource;
-use crate::faults::{FaultContext, FaultKind, InjectionError, object_client, object_ref};
+use crate::faults::{FaultContext, FaultKind, InjectionError, object_client, object_ref, revert::created};
 use soak_api::{
     Reason,
     spec::fault::{StressFault, bytes},
@@ -46,7 +45,7 @@ impl FaultKind for StressFault {
             manifest["metadata"] = json!({"namespace": target.namespace});
             manifest["spec"]["activeDeadlineSeconds"] = json!((until - clock::now() + START_TIMEOUT).num_seconds());
             let affected = Some(object_ref(&target, pod));
-            let (entry, preview) = resource::entry_with_preview(ctx, manifest.clone(), index, affected.clone()).await?;
+            let (entry, preview) = created::entry_with_preview(ctx, manifest.clone(), index, affected.clone()).await?;
             // An admission webhook can add other containers.
             let mut containers = preview.data["spec"]["containers"].as_array().into_iter().flatten();
             let container = containers.find(|container| container["name"] == CONTAINER);
@@ -54,7 +53,7 @@ impl FaultKind for StressFault {
                 None => entry,
                 Some(resources) => {
                     manifest["spec"]["containers"][0]["resources"] = resources;
-                    resource::entry(ctx, manifest, index, affected).await?
+                    created::entry(ctx, manifest, index, affected).await?
                 }
             });
         }

@@ -3,8 +3,10 @@
 use kube::api::DynamicObject;
 use serde_json::{Map, Value, json};
 
-use super::resource;
-use crate::faults::{FaultContext, FaultKind, InjectionError, revert::toxic};
+use crate::faults::{
+    FaultContext, FaultKind, InjectionError,
+    revert::{created, toxic},
+};
 use soak_api::{
     Reason,
     spec::fault::{ToxicStream, ToxiproxyFault},
@@ -72,7 +74,7 @@ impl FaultKind for ToxiproxyFault {
             let toxic_ref = ToxicRef {
                 url: self.url.clone(),
                 proxy: name.clone(),
-                toxic: build_toxic(self, &resource::object_name(ctx, 0)),
+                toxic: build_toxic(self, &created::object_name(ctx, 0)),
             };
             let target = ObjectRef { kind: "Proxy".into(), name: name.clone(), ..ObjectRef::default() };
             entries.push(JournalEntry { target, revert: RevertAction::Toxic(toxic_ref), ..JournalEntry::default() });

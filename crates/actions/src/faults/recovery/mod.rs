@@ -1,6 +1,6 @@
 //! Checks whether a fault has its effect, and whether the system has recovered from it.
 //!
-//! This folder may use the context of a fault. It changes nothing in a cluster.
+//! This folder may use the context of a fault, and read what the ways to [`revert`](super::revert) know. It changes nothing in a cluster.
 
 pub(crate) mod probe;
 pub(crate) mod shutdown;
@@ -12,7 +12,7 @@ use kube::api::ListParams;
 use serde_json::Value;
 
 use super::{FaultContext, InjectionError, require_permissions};
-use crate::monitors::empty_response;
+use crate::{faults::revert::rollback::is_unobserved, monitors::empty_response};
 use probe::Absence;
 use shutdown::check_shutdowns;
 use soak_api::{
@@ -275,10 +275,4 @@ async fn check_conditions(
         }
     }
     Ok(Some(()))
-}
-
-/// Returns whether the status of an object describes an earlier spec.
-pub(super) fn is_unobserved(object: &Value) -> bool {
-    let observed = object["status"]["observedGeneration"].as_i64();
-    observed.is_some_and(|observed| Some(observed) < object["metadata"]["generation"].as_i64())
 }

@@ -9,7 +9,10 @@ use crate::{faults::FaultContext, monitors::empty_response};
 use soak_api::text;
 use soak_expr::{Scope, body_error, render_text};
 use soak_limits::{clock, fair};
-use soak_net::request::{self, Networks, Request};
+use soak_net::{
+    networks::Networks,
+    request::{self, Request},
+};
 use soak_plan::injection::ProbePlan;
 
 /// Maximum duration of one request.

@@ -11,8 +11,8 @@ use serde_json::json;
 
 use super::helper_pod::{self, HelperExit, HelperPodSpec, HelperPodState, evaluate_pod, exited_at};
 use crate::faults::{
-    FaultContext, InjectionError, InjectionLimits, TOO_SLOW, injection_failure, kinds::resource, object_client,
-    object_ref, require_permissions, reverted_if_injected,
+    FaultContext, InjectionError, InjectionLimits, TOO_SLOW, injection_failure, object_client, object_ref,
+    require_permissions, revert::created, reverted_if_injected,
 };
 use soak_api::{
     Reason,
@@ -111,7 +111,7 @@ pub(crate) async fn entry(
         api_version: "v1".into(),
         kind: "Pod".into(),
         namespace: settings.namespace.clone(),
-        name: resource::object_name(ctx, index).replace("soak-", "soak-helper-"),
+        name: created::object_name(ctx, index).replace("soak-", "soak-helper-"),
         uid: String::new(),
     };
     let task =
@@ -208,7 +208,7 @@ fn helper_pod_spec<'a>(
 async fn find_helper_pod(ctx: &FaultContext<'_>, target: &ObjectClient) -> Result<Option<Pod>, EntryObservation> {
     let retry = |message: String| EntryObservation::Retrying { message };
     match target.get().await {
-        Ok(Some(object)) if resource::is_owned(ctx, &object) => to_pod(&object).map(Some).map_err(retry),
+        Ok(Some(object)) if created::is_owned(ctx, &object) => to_pod(&object).map(Some).map_err(retry),
         Ok(Some(_)) => Err(EntryObservation::NotInjected {
             reason: Reason::AlreadyExists,
             message: format!("{} already exists and was not created by this injection", target.display_name()),

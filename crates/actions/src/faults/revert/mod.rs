@@ -2,6 +2,8 @@
 //!
 //! This folder may use the context of a fault.
 
+pub(crate) mod created;
+pub(crate) mod deletion;
 pub(crate) mod fields;
 pub(crate) mod helper;
 pub(crate) mod helper_pod;

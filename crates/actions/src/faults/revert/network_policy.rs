@@ -17,12 +17,9 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::faults::{
-    FaultContext, InjectionError, InjectionLimits,
-    kinds::{
-        network::{addresses, labels, parse_ranges},
-        resource,
-    },
-    object_client, object_ref, parse_selector,
+    FaultContext, InjectionError, InjectionLimits, object_client, object_ref, parse_selector,
+    revert::created,
+    selection::{addresses, labels, parse_ranges},
 };
 use soak_api::{Reason, names::label, spec::fault::NetworkFault, status::injection::JournalEntry};
 use soak_net::cluster::{error::ApiFailure, kinds::uid, object::ObjectClient, pages::Pages};
@@ -96,7 +93,7 @@ pub(crate) async fn entries(
             },
         });
         let affected_pod = object_ref(&target, pod);
-        entries.push(resource::entry(ctx, policy, index, Some(affected_pod)).await?);
+        entries.push(created::entry(ctx, policy, index, Some(affected_pod)).await?);
         // Each policy contains all peers, so the journal is checked before the next one.
         InjectionLimits::check_size(&entries)?;
     }

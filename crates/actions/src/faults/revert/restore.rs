@@ -3,10 +3,9 @@
 use kube::{Resource, ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
+use super::deletion;
 use crate::faults::{
-    FaultContext,
-    kinds::{delete, resource::is_created_by_injection},
-    retry_revert, revert_failure, reverted_if_injected,
+    FaultContext, retry_revert, revert::created::is_created_by_injection, revert_failure, reverted_if_injected,
 };
 use soak_api::status::injection::{JournalEntry, ObjectRef};
 use soak_net::cluster::{
@@ -21,7 +20,7 @@ pub(crate) const MAX_OWNERS: usize = 4;
 const RESTORED: &str = "the object exists again";
 
 pub(crate) async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
-    delete::delete_target(ctx, entry, None).await
+    deletion::delete_target(ctx, entry, None).await
 }
 
 /// Returns how the fault ended, or `None` while the object does not exist.

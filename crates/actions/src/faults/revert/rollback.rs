@@ -10,7 +10,7 @@ use kube::{Api, ResourceExt, api::ListParams};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::faults::{FaultContext, InjectionError, recovery::is_unobserved, require_permissions};
+use crate::faults::{FaultContext, InjectionError, require_permissions};
 use soak_api::{
     spec::selector,
     status::injection::{FieldChange, JournalEntry, ObjectRef},
@@ -162,6 +162,12 @@ fn has_fault(pod: &Pod, fields: &[FieldChange]) -> bool {
     let (removed, changed): (Vec<_>, Vec<_>) = fields.iter().cloned().partition(|field| field.after.is_none());
     !removed.iter().all(|field| contains_original(field, &workload))
         || !revert_operations(&changed, &workload).is_empty()
+}
+
+/// Returns whether the status of an object describes an earlier spec.
+pub(crate) fn is_unobserved(object: &Value) -> bool {
+    let observed = object["status"]["observedGeneration"].as_i64();
+    observed.is_some_and(|observed| Some(observed) < object["metadata"]["generation"].as_i64())
 }
 
 #[cfg(test)]

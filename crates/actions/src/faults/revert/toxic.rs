@@ -253,7 +253,8 @@ mod tests {
     async fn fault_ends_if_server_has_stopped_but_not_if_it_is_slow() {
         // No server can listen on port 0.
         let request = Request::new("http://127.0.0.1:0", None, [], None, None).unwrap();
-        let refused = request::send(&request, &request::Networks::allow_all()).await.unwrap_err().to_string();
+        let refused =
+            request::send(&request, &soak_net::networks::Networks::allow_all()).await.unwrap_err().to_string();
         assert!(describe_end(&Err(refused.clone()), "db").is_some(), "{refused}");
         assert_eq!(describe_end(&Err("Toxiproxy did not respond within 3 s".into()), "db"), None);
     }

@@ -6,11 +6,11 @@ use chrono::{DateTime, Utc};
 use serde_json::Value;
 
 use crate::steps::{
+    StepKind,
     context::{StartedStep, StepContext, retry_or_fail, running},
     outputs,
-    preflight::permissions::{Reference, object_ref},
 };
-use soak_api::{Reason, spec::step::ResourceRef};
+use soak_api::{Reason, each_kind, spec::step::ResourceRef};
 use soak_net::cluster::{
     error::ApiFailure,
     kinds::group_version_kind,
@@ -250,6 +250,22 @@ fn summarize_rollout(object: &Value) -> String {
     let problem = status["conditions"].as_array().into_iter().flatten().find(is_problem);
     let problem = problem.and_then(|it| it["message"].as_str()).map_or_else(String::new, |it| format!("; {it}"));
     format!("; pods: {desired} desired{updated}, {available} available{problem}")
+}
+
+/// Object on which a step acts.
+pub(crate) enum Reference {
+    Known(ResourceRef),
+    /// The object depends on outputs of earlier steps, or the step has no object.
+    Unknown,
+}
+
+/// Returns the object on which a step acts, if it is known before the run starts.
+pub(crate) fn object_ref(ctx: &StepContext<'_>) -> Reference {
+    each_kind!(&ctx.step.action, step => step.object_ref(ctx))
+        .filter(|it| {
+            it.namespace.as_deref().is_none_or(is_path_segment) && (it.name.is_empty() || is_path_segment(&it.name))
+        })
+        .map_or(Reference::Unknown, Reference::Known)
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Determines the permissions that steps need, so that missing ones are reported before the first cycle.
 
-use crate::steps::{StepKind, context::StepContext, objects::object::is_path_segment};
+use crate::steps::{StepKind, context::StepContext};
 use soak_api::{
     each_kind,
     spec::step::{ResourceRef, StepSpec},
@@ -40,22 +40,6 @@ impl ObjectAccess {
     pub(crate) fn object_permission(&self, verb: &str) -> Permission {
         self.permission(verb).with_name(&self.name)
     }
-}
-
-/// Object on which a step acts.
-pub(crate) enum Reference {
-    Known(ResourceRef),
-    /// The object depends on outputs of earlier steps, or the step has no object.
-    Unknown,
-}
-
-/// Returns the object on which a step acts, if it is known before the run starts.
-pub(crate) fn object_ref(ctx: &StepContext<'_>) -> Reference {
-    each_kind!(&ctx.step.action, step => step.object_ref(ctx))
-        .filter(|it| {
-            it.namespace.as_deref().is_none_or(is_path_segment) && (it.name.is_empty() || is_path_segment(&it.name))
-        })
-        .map_or(Reference::Unknown, Reference::Known)
 }
 
 /// Returns the object that a step creates, for [`StepKind::object_ref`].

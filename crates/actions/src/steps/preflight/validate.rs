@@ -9,13 +9,11 @@ use futures::{FutureExt, StreamExt, future::BoxFuture, stream};
 use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::Api;
 
-use super::{
-    dry_run::DryRunError,
-    permissions::{Reference, object_ref, required_permissions},
-};
+use super::{dry_run::DryRunError, permissions::required_permissions};
 use crate::steps::{
     StepKind,
     context::{RunIdentity, StepContext, StepSettings},
+    objects::object::{Reference, object_ref},
 };
 use soak_api::{Reason, checkpoint::SectionKind, each_kind, spec::step::Action};
 use soak_expr::Scope;

@@ -223,7 +223,7 @@ fn monitor_of_role_evaluates_other_cluster_after_swap() {
     let (run, observation) = (world.run.clone(), Observations::default());
     let mut context = Context::new(&run, &observation, at(12));
     let status = world.run.status.as_mut().unwrap();
-    clusters::swap_roles(&plan, soak_api::checkpoint::Outcome::Succeeded, status, &mut context);
+    crate::roles::swap_roles(&plan, soak_api::checkpoint::Outcome::Succeeded, status, &mut context);
     assert_eq!(cluster(&world), "hub-b");
     assert!(
         !was_firing_during(&world.alert_status().items[0], at(12), at(20)),

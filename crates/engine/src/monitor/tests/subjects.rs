@@ -121,7 +121,7 @@ fn role_swap_resolves_only_alerts_of_previous_cluster() {
     let (run, observations) = (world.run.clone(), Observations::default());
     let mut context = Context::new(&run, &observations, at(9));
     let status = world.run.status.as_mut().unwrap();
-    clusters::swap_roles(&plan, soak_api::checkpoint::Outcome::Succeeded, status, &mut context);
+    crate::roles::swap_roles(&plan, soak_api::checkpoint::Outcome::Succeeded, status, &mut context);
     let after = &status.alerts.as_ref().unwrap().items;
     let list: Vec<_> = after.iter().map(|it| (it.alert.as_str(), it.subject.as_str(), it.state)).collect();
     let resolved = [("High", "hub-a/old", Resolved), ("High", "hub-a/q", Resolved)];

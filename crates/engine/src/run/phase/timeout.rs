@@ -2,8 +2,8 @@
 
 use chrono::{DateTime, Utc};
 
-use super::{OBSERVATION_TIMEOUT, OUTAGE_NOTE, SectionContext, attempt_key};
-use crate::{Context, run::step, time::delays};
+use super::{OBSERVATION_TIMEOUT, OUTAGE_NOTE};
+use crate::{Context, SectionContext, attempt_key, run::step, time::delays};
 use soak_api::{
     Reason,
     checkpoint::{Failure, PhaseStatus, StepState, StepStatus},

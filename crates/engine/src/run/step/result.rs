@@ -10,7 +10,7 @@ use super::{
     stopping::finish_stopped,
     succeed,
 };
-use crate::{Context, run::phase::explain};
+use crate::{Context, run::step::explain};
 use soak_api::{
     Reason,
     checkpoint::{Failure, MAX_OUTPUT_BYTES, OutputValue, StepState, StepStatus},

@@ -4,11 +4,15 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
     NODE_CLOCK_TOLERANCE, StepInput, describe_last_status, describe_lost_cluster, describe_unreachable_cluster, fail,
-    is_outdated, is_stopping_after_failure,
+    is_stopping_after_failure,
     retry::{classify, count_failure, retry_or_fail},
     set_message, skip, succeed,
 };
-use crate::{Context, injection::USUAL_INJECT_TIME, run::clusters};
+use crate::{
+    Context,
+    injection::USUAL_INJECT_TIME,
+    time::outages::{self, is_outdated},
+};
 use soak_api::{
     Reason,
     checkpoint::{StepState, StepStatus},
@@ -171,7 +175,7 @@ pub(super) fn check_timeout(
 
 /// Returns whether a timeout must wait, because the operator doesn't know yet which state a step had at the `deadline`.
 pub(crate) fn delays_timeout(step: &StepStatus, deadline: DateTime<Utc>, context: &mut Context<'_>) -> bool {
-    step.cluster.as_deref().is_some_and(|cluster| clusters::may_be_behind(cluster, deadline, context))
+    step.cluster.as_deref().is_some_and(|cluster| outages::may_be_behind(cluster, deadline, context))
         || is_outdated(step, context)
             && describe_lost_cluster(step, context).is_none()
             && !context.has_reached(context.resumed_at().map_or(deadline, |at| at.max(deadline)) + LIST_TIMEOUT)

@@ -390,7 +390,7 @@ fn fault_does_not_explain_abort() {
     let section = serde_json::from_value(section).unwrap();
     for (reason, is_explained) in [("NotRecovered", true), ("Aborted", false)] {
         let failure = soak_api::checkpoint::Failure { reason: reason.into(), ..Default::default() };
-        assert_eq!(crate::verdict::faults::explain(world.plan(), &section, &failure).is_some(), is_explained);
+        assert_eq!(crate::faults::explain(world.plan(), &section, &failure).is_some(), is_explained);
     }
 }
 

@@ -70,8 +70,18 @@ pub(crate) fn add_cycle(
     update_results(plan, status, context);
 }
 
+/// Adds the requests of loads to the checks. Those that arrive after the last cycle still change the results.
+pub(crate) fn add_loads(plan: &Plan, counted: &[loads::Counted<'_>], status: &mut RunState, context: &mut Context<'_>) {
+    for (counted, at) in counted.iter().filter_map(|it| Some((it, it.until?))) {
+        add_load(plan, counted.load, &counted.results, at, status);
+    }
+    if counted.iter().any(|it| it.is_last) && status.termination.is_some() && status.cycles.completed > 0 {
+        update_results(plan, status, context);
+    }
+}
+
 /// Adds the results that a load has had until a time. A cycle can take hours, so drifts and intervals need more samples than one per cycle.
-pub(crate) fn add_load(plan: &Plan, name: &str, results: &LoadResults, at: i64, status: &mut RunState) {
+fn add_load(plan: &Plan, name: &str, results: &LoadResults, at: i64, status: &mut RunState) {
     for check in &plan.criteria.checks {
         let Some(requests) = collect::Requests::select(check, name, results) else { continue };
         let state = status.checks.get_or_insert_default();

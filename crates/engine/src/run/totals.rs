@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::{checks, faults};
 use crate::{
-    Context, monitor,
-    run::{clusters, hold},
-    verdict,
+    Context, faults, monitor, roles,
+    run::hold,
+    verdict::{self, checks},
 };
 use soak_analysis::Sketch;
 use soak_api::{
@@ -32,7 +31,7 @@ pub(crate) fn add_section(plan: &Plan, section: SectionStatus, status: &mut RunS
             status.setup_steps = steps.map(keep_readable_fields).collect();
             if !status.setup_completed && status.termination.is_none() {
                 let failure = section.failure.unwrap_or_default();
-                crate::run::terminate(
+                crate::terminate(
                     status,
                     Reason::SetupFailed,
                     &format!("the setup failed: {}: {}", failure.reason, failure.message),
@@ -108,7 +107,7 @@ fn add_cycle(plan: &Plan, section: &SectionStatus, outcome: Outcome, status: &mu
     summarized.for_each(|it| record_metric(status, it));
     faults::count_tested(plan, section, status);
     checks::add_cycle(plan, section, &measurements, status, context);
-    clusters::swap_roles(plan, outcome, status, context);
+    roles::swap_roles(plan, outcome, status, context);
     apply_retention(plan, section.cycle, outcome, status, context);
     status.next_cycle_at = Some(finished + plan.cooldown.as_chrono());
     if outcome == Outcome::Failed {

@@ -14,6 +14,7 @@ use ipnet::IpNet;
 use reqwest::{
     Client, Url,
     dns::{Addrs, Name, Resolve, Resolving},
+    header::{HeaderName, HeaderValue},
 };
 use tower::{BoxError, Service};
 
@@ -103,7 +104,7 @@ impl Networks {
         }
     }
 
-    pub(super) fn shared_client(&self) -> &OnceLock<Client> {
+    pub(crate) fn shared_client(&self) -> &OnceLock<Client> {
         &self.0.client
     }
 
@@ -167,6 +168,13 @@ impl Service<dns::Name> for Networks {
         Box::pin(self.clone().resolve_allowed(name.as_str().to_owned()))
     }
 }
+
+/// Header of all requests to servers that tenants have chosen. The operator rejects requests for its own metrics with this header, because
+/// tenants could otherwise read them with an `http` step.
+pub const TENANT_HEADER: HeaderName = HeaderName::from_static("soak-tenant-request");
+
+/// Value of [`TENANT_HEADER`].
+pub(crate) const TENANT_HEADER_VALUE: HeaderValue = HeaderValue::from_static("true");
 
 #[cfg(test)]
 mod tests {

@@ -1,23 +1,21 @@
 //! Logs and commands of the pods of a section. A record contains the end of each log, and the object store contains the whole logs.
 
-use std::{collections::BTreeMap, io::Write};
+use std::collections::BTreeMap;
 
-use flate2::{Compression, write::GzEncoder};
 use futures::{FutureExt, StreamExt, TryStreamExt, future::BoxFuture, stream};
 use tracing::warn;
 
-use super::streams::{LOG_BYTES, LOG_END_TIMEOUT};
 use crate::controller::run::{
     cache::RunCache,
     context::{TaskContext, run_identity},
-    results::redaction::{self, Redactor},
+    files::streams::{self, LOG_BYTES, LOG_END_TIMEOUT},
+    redaction::{self, Redactor},
 };
-use soak_actions::steps::{self, ContainerLog, RunIdentity};
+use soak_actions::steps::{self, RunIdentity};
 use soak_api::{
     checkpoint::{SectionStatus, StepStatus},
     records::{ContainerRecord, LogRecord, RunRef},
 };
-use soak_expr::blocking;
 use soak_limits::{fair, memory};
 use soak_net::cluster::{Cluster, pods::ContainerCommand};
 use soak_store::{ObjectStoreClient, RecordPart, StoreError};
@@ -63,7 +61,11 @@ pub async fn collect(
     let steps = section.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase.name.as_str(), step)));
     let sources = |(phase, step): (&str, &StepStatus)| {
         let cluster = clusters.get_by_identity(step.cluster.as_deref().unwrap_or_default(), &step.cluster_id).ok()?;
-        Some(LogSource { cluster, pod: step.pod.clone()?, file: file_name(part, phase, &step.name, step.attempt) })
+        Some(LogSource {
+            cluster,
+            pod: step.pod.clone()?,
+            file: streams::file_name(part, phase, &step.name, step.attempt),
+        })
     };
     let sources: Vec<LogSource<'_>> = steps.filter_map(sources).collect();
     if sources.is_empty() {
@@ -136,25 +138,11 @@ impl LogReader<'_> {
         let memory = memory::reserve(LOG_BYTES).await;
         memory.map_err(|error| StoreError::Transient(error.to_string()))?;
         Ok(match steps::read_log(cluster, &self.identity, pod).await {
-            Ok(log) => compress(&self.redactor, &log).ok(),
+            Ok(log) => streams::compress(&self.redactor, &log).ok(),
             Err(failure) => {
                 warn!(pod, %failure, "failed to read a log");
                 None
             }
         })
     }
-}
-
-/// Returns the path of a log relative to the directory of the run attempt. Each upload of a log has the same path.
-pub fn file_name(part: RecordPart, phase: &str, step: &str, attempt: u32) -> String {
-    format!("logs/{part}/{phase}/{step}-{attempt}.log.gz")
-}
-
-/// Compresses a log without the values of Secrets.
-pub fn compress(redactor: &Redactor, log: &ContainerLog) -> std::io::Result<Vec<u8>> {
-    blocking::run_blocking(|| {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-        encoder.write_all(redactor.redact(log.text()).as_bytes())?;
-        encoder.finish()
-    })
 }

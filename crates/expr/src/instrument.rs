@@ -2,21 +2,21 @@
 
 use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators};
 
-use super::{
-    CHARGE, CHARGE_COPY, CHARGE_FORMAT, CHARGE_KEY, CHARGE_LOOP, CHARGE_OPERAND, CHARGE_OPTIONAL, CHARGE_RANGE,
-    CHARGE_READ, CHARGE_TEXT, LOOKUPS,
-};
 use crate::{
     checks::{
         functions::{self, FUNCTIONS, INTERNAL},
         qualified_name,
-        types::Type,
     },
     explain::is_operator,
     library::{
         environment::BOUNDED,
         operands::{self, REJECT_UNEQUAL_TYPE},
     },
+    meter::{
+        CHARGE, CHARGE_COPY, CHARGE_FORMAT, CHARGE_KEY, CHARGE_LOOP, CHARGE_OPERAND, CHARGE_OPTIONAL, CHARGE_RANGE,
+        CHARGE_READ, CHARGE_TEXT, LOOKUPS,
+    },
+    types::Type,
 };
 
 /// Operators that read both operands.
