@@ -32,7 +32,6 @@ use crate::{
 use options::Command;
 use soak_api;
 use soak_expr::blocking;
-use soak_limits::fair;
 use soak_net::{cluster::client, networks::Networks};
 use threads::{keep_workers_awake, run_with_low_priority};
 
@@ -86,7 +85,7 @@ pub fn main(mut options: Options) -> ExitCode {
     }
     blocking::set_runner(run_with_low_priority);
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    builder.worker_threads(options.worker_threads.map_or_else(fair::thread_count, usize::from));
+    builder.worker_threads(options.worker_threads.map_or_else(threads::default_workers, usize::from));
     let runtime = match builder.enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {

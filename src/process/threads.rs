@@ -1,14 +1,16 @@
 //! Threads outside the runtime, so that a long expression of one tenant delays no other work.
 
-use std::{panic::resume_unwind, thread, time::Duration};
+use std::{num::NonZero, panic::resume_unwind, thread, time::Duration};
 
 use rustix::process::nice;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-use soak_limits::{
-    LIMITS,
-    fair::{self, NAMESPACE},
-};
+use soak_limits::{LIMITS, fair::NAMESPACE};
+
+/// Returns the default number of worker threads. With two per processor, threads remain for reverts while others parse large inputs.
+pub(super) fn default_workers() -> usize {
+    2 * thread::available_parallelism().map_or(1, NonZero::get).max(2)
+}
 
 /// Wakes an idle worker thread several times per second. If the worker that polls sockets and timers starts a long task, tokio does not
 /// wake another worker. One tenant could then block all reverts and the health probes.
@@ -34,7 +36,6 @@ pub(super) fn run_with_low_priority(work: &mut (dyn FnMut() + Send)) {
     let Some(runtime) = runtime else { return work() };
     tokio::task::block_in_place(|| {
         let namespace = NAMESPACE.try_with(Clone::clone).unwrap_or_default();
-        fair::release_thread();
         let _processor = runtime.block_on(LIMITS.long_operations.acquire(&namespace));
         let work = || {
             // If the priority can't be lowered, the operation runs with the normal priority.
@@ -42,7 +43,5 @@ pub(super) fn run_with_low_priority(work: &mut (dyn FnMut() + Send)) {
             work();
         };
         thread::scope(|scope| scope.spawn(work).join()).unwrap_or_else(|panic| resume_unwind(panic));
-        // The task keeps its processor while it waits. This limits the number of tasks that continue after the timeout.
-        runtime.block_on(fair::reclaim_thread());
     });
 }

@@ -88,7 +88,7 @@ pub fn execute(step: &Value, copies: usize, object: &Value) -> Vec<StepObservati
         };
         // Tests run at the same time, so each one has another share of the memory.
         let share = format!("{:?}", std::thread::current().id());
-        let attempts = (0..copies).map(|_| fair::with_memory_for(share.clone(), attempt()));
+        let attempts = (0..copies).map(|_| fair::run_for_namespace(share.clone(), attempt()));
         join_all(attempts).await.into_iter().flatten().collect()
     })
 }

@@ -37,10 +37,6 @@ pub struct Limits {
     pub secret_readers: FairSemaphore,
     /// Threads for long operations, one for each processor. Each can need 16 MiB. With fewer than four, two namespaces would delay all others.
     pub long_operations: FairSemaphore,
-    /// Threads that execute tasks of tenants, see [`fair::thread_count`].
-    task_threads: FairSemaphore,
-    /// Threads that tasks of tenants block. The runtime has 512 threads for this purpose, and stops if none is free.
-    blocked_threads: FairSemaphore,
     /// Memory for the inputs of tasks.
     input_memory: FairSemaphore,
     /// Memory for caches without which a step or monitor fails.
@@ -64,8 +60,6 @@ pub static LIMITS: LazyLock<Limits> = LazyLock::new(|| Limits {
     preparations: FairSemaphore::new(16),
     secret_readers: FairSemaphore::new(32),
     long_operations: FairSemaphore::new(available_parallelism().map_or(1, NonZero::get).clamp(4, 8)),
-    task_threads: FairSemaphore::new(fair::thread_count()),
-    blocked_threads: FairSemaphore::new(256),
     input_memory: FairSemaphore::new(*BUDGET / BYTES_PER_PERMIT),
     cache_memory: FairSemaphore::new(*BUDGET / 2 / BYTES_PER_PERMIT),
     optional_memory: FairSemaphore::new(*BUDGET / 2 / BYTES_PER_PERMIT),

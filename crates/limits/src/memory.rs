@@ -97,7 +97,7 @@ pub async fn acquire_more(namespace: &str, bytes: usize) -> Result<FairPermit, O
 /// Reserves memory for an input of the current task, before the input is read or parsed.
 ///
 /// A task of [`fair::run_for_namespace`] keeps the memory until it ends, and reuses it for its next inputs. Inputs that it reads at the
-/// same time need a [`fair::with_memory_for`] each. Other tasks get a permit, which they must hold as long as the input. Active injections
+/// same time need one such call each. Other tasks get a permit, which they must hold as long as the input. Active injections
 /// need permits only for their targets, see [`with_target_memory`], because the number of injections is limited.
 ///
 /// # Errors

@@ -487,7 +487,7 @@ mod tests {
     use http::Request;
     use kube::client::Body;
     use serde_json::json;
-    use tokio::{sync::mpsc, task::block_in_place, time::timeout};
+    use tokio::{sync::mpsc, time::timeout};
 
     use super::*;
     use crate::controller::{
@@ -507,46 +507,6 @@ mod tests {
         assert!(failures.record_error(&old, backoff) > pause.mul_f64(1.5), "the delay grows");
         failures.clear();
         assert_eq!(failures.remaining_backoff(&old), None);
-    }
-
-    /// Large specs of one tenant could otherwise keep all threads busy. The operator reports each invalid spec with an event.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn specs_are_parsed_on_threads_of_their_namespace() {
-        let (started, mut blocked) = mpsc::unbounded_channel();
-        let (release, released) = std::sync::mpsc::channel::<()>();
-        let released = std::sync::Arc::new(parking_lot::Mutex::new(released));
-        for _ in 0..fair::thread_count() / 2 {
-            let (started, released) = (started.clone(), released.clone());
-            tokio::spawn(fair::run_for_namespace("busy".into(), async move {
-                block_in_place(|| started.send(()).map(|()| released.lock().recv()))
-            }));
-            blocked.recv().await;
-        }
-        let (sender, mut events) = mpsc::unbounded_channel();
-        let respond = move |request: Request<Body>| {
-            let path = request.uri().path().to_owned();
-            if let Some((_, rest)) = path.split_once("/events.k8s.io/v1/namespaces/") {
-                let _ = sender.send(rest.split('/').next().unwrap_or_default().to_owned());
-                return std::future::ready(stream::iter(["{}".to_owned()]).boxed());
-            }
-            let is_own =
-                ["soakschedules", "soaktemplates", "failureinjections"].iter().any(|kind| path.ends_with(kind));
-            let namespaces = if is_own { vec!["busy", "victim"] } else { Vec::new() };
-            let objects = namespaces.into_iter().map(|namespace| {
-                json!({"metadata": {"name": "a", "namespace": namespace, "uid": namespace, "resourceVersion": "1"}, "spec": 1})
-            });
-            std::future::ready(watch(objects.collect(), stream::empty()))
-        };
-        let operator = tokio::spawn(test_operator::start(respond).await.run(std::future::pending()));
-        let mut next = async || timeout(Duration::from_secs(20), events.recv()).await.ok().flatten();
-        for _ in 0..3 {
-            assert_eq!(next().await.as_deref(), Some("victim"));
-        }
-        drop(release);
-        for _ in 0..3 {
-            assert_eq!(next().await.as_deref(), Some("busy"));
-        }
-        operator.abort();
     }
 
     #[tokio::test(start_paused = true)]

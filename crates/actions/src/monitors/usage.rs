@@ -116,7 +116,7 @@ async fn ask_kubelets(client: &Client, pods: &[Arc<DynamicObject>]) -> Result<Ha
     // Each summary has its own memory, and only the usage of the selected pods is kept.
     let requests: Vec<BoxFuture<'_, Result<HashMap<String, Usage>, String>>> = nodes
         .into_iter()
-        .map(|node| fair::with_memory_for(namespace.clone(), ask_kubelet(client.clone(), node, pods)).boxed())
+        .map(|node| fair::run_for_namespace(namespace.clone(), ask_kubelet(client.clone(), node, pods)).boxed())
         .collect();
     let answers: Vec<_> = stream::iter(requests).buffer_unordered(CONCURRENCY).collect().await;
     let mut found = HashMap::new();

@@ -120,10 +120,7 @@ impl Clusters {
                     WakeupKind::Run => account.namespace.clone(),
                 },
             };
-            // Reverts need the connection, so no other work of the namespace may delay it.
-            let threads = fair::namespace_for_reverts(&account.namespace);
-            let work = fair::poll_on_own_threads(threads, connection_task.run());
-            let task = tokio::spawn(NAMESPACE.scope(account.namespace.clone(), work));
+            let task = tokio::spawn(NAMESPACE.scope(account.namespace.clone(), connection_task.run()));
             Arc::new(SharedConnection { state, _task: AbortOnDrop(task.abort_handle()) })
         });
         connections.insert(key, Arc::downgrade(&connection));

@@ -239,12 +239,10 @@ async fn confirm_identity(client: &Client, identity: &str) -> Result<(), ApiFail
 
 #[cfg(test)]
 mod tests {
-    use k8s_openapi::api::core::v1::Pod;
-    use kube::{api::ApiResource, client::Body};
+    use kube::client::Body;
     use tower::BoxError;
 
     use super::*;
-    use soak_limits::fair;
 
     #[tokio::test]
     async fn response_of_gateway_does_not_count_as_missing_object() {
@@ -282,31 +280,6 @@ mod tests {
         {
             let cluster = Cluster::new_remote((&client, identity, &Arc::default()), "n", &wake, &on_failure);
             assert_eq!(cluster.confirm_identity().await.is_ok(), is_confirmed, "{identity}");
-        }
-    }
-
-    /// The API server of a tenant can send large events on many watches.
-    #[tokio::test]
-    async fn watches_use_threads_of_their_namespace() {
-        let response = |_: http::Request<Body>| async { Err::<http::Response<Body>, BoxError>("no connection".into()) };
-        let client = Client::new(tower::service_fn(response), "default");
-        let (sender, mut failures) = tokio::sync::mpsc::unbounded_channel();
-        let on_failure: OnWatchFailure = Arc::new(move |watch, _| {
-            let _ = sender.send((watch, fair::is_on_own_thread()));
-        });
-        let wake: Wake = Arc::new(|_| {});
-        let cluster = Cluster::new_remote((&client, "remote", &Arc::default()), "n", &wake, &on_failure);
-        cluster.pods.ensure_watch();
-        assert_eq!(failures.recv().await, Some(("pods", true)));
-        let account = Account { namespace: "n".into(), name: "default".into() };
-        let kind =
-            Kind { resource: ApiResource::erase::<Pod>(&()), namespaced: true, watchable: true, scalable: false };
-        let _listing = cluster.watches.list(&account, &kind, "n").unwrap();
-        while let Some((watch, is_on_own_thread)) = failures.recv().await {
-            assert!(is_on_own_thread, "{watch}");
-            if watch == "shared" {
-                return;
-            }
         }
     }
 }

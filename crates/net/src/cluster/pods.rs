@@ -121,9 +121,7 @@ impl PodCache {
             let namespace = lock(&sink).remote_namespace.clone();
             let work = watch(api, wake, failed, sink);
             let task = match namespace {
-                Some(namespace) => {
-                    tokio::spawn(NAMESPACE.scope(namespace.clone(), fair::poll_on_own_threads(namespace, work)))
-                }
+                Some(namespace) => tokio::spawn(NAMESPACE.scope(namespace, work)),
                 None => tokio::spawn(work),
             };
             AbortOnDrop(task.abort_handle())

@@ -98,7 +98,7 @@ impl Loader<'_> {
     async fn add_last_runs(&mut self, count: usize) -> Result<(), Problem> {
         let namespace = self.task_ctx.run.namespace().unwrap_or_default();
         let mut unfinished = None;
-        for (name, is_older) in fair::with_memory_for(namespace.clone(), self.list_schedule()).await? {
+        for (name, is_older) in fair::run_for_namespace(namespace.clone(), self.list_schedule()).await? {
             let add = async {
                 let Some(mut run) = self.runs.get_opt(&name).await? else { return Ok(()) };
                 let status = run.status.get_or_insert_default();
@@ -107,7 +107,7 @@ impl Loader<'_> {
                 }
                 if baseline::is_candidate(status) { self.add_run(run).await } else { Ok(()) }
             };
-            match fair::with_memory_for(namespace.clone(), Box::pin(add)).await {
+            match fair::run_for_namespace(namespace.clone(), Box::pin(add)).await {
                 Err(Problem::Lost(problem)) if self.data.rejection.is_none() => {
                     self.data.rejection = Some(format!("{problem}; to start a new baseline, delete that run"));
                     self.data.is_lost = true;

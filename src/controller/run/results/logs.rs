@@ -77,7 +77,7 @@ pub async fn collect(
     let reader = LogReader { identity, cache: &cache, redactor, object_store };
     // Boxed, because the compiler can't prove that a stream of borrowing closures is `Send`.
     let reads: Vec<BoxFuture<'_, Result<Option<PodLog>, StoreError>>> =
-        sources.into_iter().map(|log| fair::with_memory_for(namespace.clone(), reader.read(log)).boxed()).collect();
+        sources.into_iter().map(|log| fair::run_for_namespace(namespace.clone(), reader.read(log)).boxed()).collect();
     let found: Vec<_> = stream::iter(reads).buffer_unordered(MAX_CONCURRENT_READS).try_collect().await?;
     Ok(found.into_iter().flatten().collect())
 }

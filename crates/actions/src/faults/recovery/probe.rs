@@ -46,7 +46,7 @@ pub(crate) async fn filter_by_probe(
             let scope = Scope::new().with("object", serde_json::to_value(&object).unwrap_or_default());
             // Each response needs memory.
             let result = send_probe(&ctx.settings.networks, plan, scope, Absence::Fails);
-            let result = fair::with_memory_for(ctx.injection.namespace.clone(), result).await;
+            let result = fair::run_for_namespace(ctx.injection.namespace.clone(), result).await;
             // A server can return thousands of objects in one page.
             (object, result.map_err(|message| text::cut(&message, text::MESSAGE)))
         })

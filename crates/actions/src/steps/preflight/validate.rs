@@ -111,7 +111,9 @@ async fn run_checks(
     // Boxed, because the compiler can't prove a stream of borrowing closures to be Send.
     let dry_runs: Vec<BoxFuture<'_, Result<(), Validation>>> = contexts
         .iter()
-        .map(|ctx| fair::with_memory_for(ctx.run.namespace.clone(), dry_run_step(ctx, created_on(ctx.cluster))).boxed())
+        .map(|ctx| {
+            fair::run_for_namespace(ctx.run.namespace.clone(), dry_run_step(ctx, created_on(ctx.cluster))).boxed()
+        })
         .collect();
     let mut dry_runs = stream::iter(dry_runs).buffered(CONCURRENCY);
     while let Some(result) = dry_runs.next().await {

@@ -30,7 +30,7 @@ use super::{
 };
 use soak_limits::{
     LIMITS,
-    fair::{self, FairPermit, NAMESPACE},
+    fair::{FairPermit, NAMESPACE},
     memory::CacheMemory,
 };
 use state::WatchState;
@@ -188,7 +188,6 @@ impl Watches {
                 }
             };
             let work = futures::future::join(work, detect_stalls);
-            let work = fair::poll_on_own_threads(account.namespace.clone(), work);
             let task = self.inner.runtime.spawn(NAMESPACE.scope(account.namespace.clone(), work));
             let task = AbortOnDrop(task.abort_handle());
             SharedWatch { state, leases: 0, idle_since: None, _task: task, _permit: permit }
