@@ -483,7 +483,7 @@ pub(super) async fn acquire_spec_memory(namespace: &str, bytes: usize) -> FairPe
 #[cfg(test)]
 mod tests {
     use crate::controller::CachedRun;
-    use futures::{StreamExt, stream};
+    use futures::stream;
     use http::Request;
     use kube::client::Body;
     use serde_json::json;
