@@ -632,5 +632,7 @@ fn report_mentions_outages() {
     let mut records = run("tonight", SampleOptions::default());
     records.cycles[0].phases[0].had_outage = true;
     let files = render_files(&create_report(&records, None), &records, None).unwrap();
-    assert!(file(&files, "report.html").contains("its requests failed in 1 of"));
+    let html = file(&files, "report.html");
+    assert!(html.contains("its requests failed in 1 of"));
+    assert_eq!(html.matches("dot few bound").count(), 1, "the phase is marked, but is under a tenth of its cycle");
 }
