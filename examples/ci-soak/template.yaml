@@ -33,7 +33,7 @@ spec:
         retention: {maxAge: "${params.retention}"}
     notifications:
       secretName: chat
-      body: {text: "${notification.text}"}
+      body: {text: "${notification.escapedText}"}
 
     # The setup runs all sections once, so a broken harness ends the run before its first iteration.
     setup:

@@ -60,7 +60,7 @@ fn record(run: &RunRef, cycle: u32, log: &str) -> CycleRecord {
     };
     let logs = BTreeMap::from([(
         "pod".to_owned(),
-        LogRecord { text: log.into(), truncated: false, bytes: log.len() as u64, file: None },
+        LogRecord { text: log.into(), truncated: false, bytes: log.len() as u64, file: None, may_be_rotated: false },
     )]);
     CycleRecord::from_status(run, &section, &logs, &Environment::default())
 }

@@ -50,9 +50,13 @@ async fn plugin_reports_compares_and_lists_runs() {
         serde_json::from_slice(&soak(&namespace, &["compare", "before", "after", "--json"]).stdout).unwrap();
     assert_eq!(rows.as_array().unwrap().len(), 2, "{rows}");
 
+    let elsewhere = Namespace { name: "default".into(), ..namespace.clone() };
+    let names = ["before", "after"].map(|name| format!("{}/{name}", namespace.name));
+    assert_eq!(soak(&elsewhere, &["compare", &names[0], &names[1]]).stdout, compared.stdout);
+
     let trend = soak(&namespace, &["trend", "before", "after"]);
     assert!(trend.status.success(), "{}", text(&trend.stderr));
-    let expected = "0 of 0 metrics changed over 2 runs. 3 more have too few runs.\n";
+    let expected = "Finding a change needs at least 6 finished runs, but there are only 2.\n";
     assert!(text(&trend.stdout).ends_with(expected), "{}", text(&trend.stdout));
     let rows: Value =
         serde_json::from_slice(&soak(&namespace, &["trend", "before", "after", "--json"]).stdout).unwrap();

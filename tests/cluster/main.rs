@@ -10,6 +10,7 @@ mod crash;
 mod dashboards;
 mod documentation;
 mod faults_node;
+mod first_soak;
 mod full_run;
 mod injections;
 mod input;

@@ -34,3 +34,14 @@ pub fn document(page: &Path) -> String {
     assert!(messages.is_empty(), "{messages:#?}");
     String::from_utf8(output.stdout).unwrap()
 }
+
+/// Opens a copy of a report, and returns the value of a JavaScript function that runs after the page has loaded.
+pub fn evaluate(page: &Path, function: &str) -> serde_json::Value {
+    // The policy of the page allows only its own script.
+    let html = fs::read_to_string(page).unwrap().replacen("Content-Security-Policy", "x-disabled", 1);
+    let script = format!("<script>onload = async () => document.title = JSON.stringify(await ({function})())</script>");
+    let copy = page.with_file_name("evaluated.html");
+    fs::write(&copy, html + &script).unwrap();
+    let document = document(&copy);
+    serde_json::from_str(document.split_once("<title>").unwrap().1.split_once("</title>").unwrap().0).unwrap()
+}

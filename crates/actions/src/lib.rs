@@ -5,6 +5,8 @@
 //! This crate may use `soak-plan`, `soak-net` and `soak-helper`, but not the engine.
 
 mod declared_containers;
+pub mod evidence;
 pub mod faults;
+mod log_lines;
 pub mod monitors;
 pub mod steps;

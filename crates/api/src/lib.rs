@@ -13,6 +13,7 @@ pub mod format;
 pub mod limits;
 pub mod names;
 pub mod outages;
+pub mod permission;
 mod reason;
 pub mod records;
 pub mod spec;

@@ -112,6 +112,8 @@ pub mod event {
         pub const RUN_STARTED: &str = "RunStarted";
         /// Only one of a threshold and its metric has a unit, so the threshold can mean something else than intended. The run continues.
         pub const AMBIGUOUS_THRESHOLD: &str = "AmbiguousThreshold";
+        /// A run starts although it lacks a permission, for example for a Secret whose values it should redact. The message has the consequence.
+        pub const PERMISSION_MISSING: &str = "PermissionMissing";
         /// A worker of a load has ended early, and is replaced. The message has the cause.
         pub const WORKER_LOST: &str = "WorkerLost";
         /// A cycle of a run succeeded.

@@ -238,7 +238,7 @@ reasons! {
     /// The init containers of the pod are running.
     Initializing = "Initializing";
     /// The pod has a node, but its container is not running yet.
-    Starting = "Starting";
+    Starting = "Starting", "Create the volumes that the message names. If the image is large, increase `pendingTimeout`";
     /// The image of the pod can't be pulled.
     ImagePullBackOff = "ImagePullBackOff", "Check the name of the image and the `imagePullSecrets` of the service account";
     /// The name of the image is invalid.

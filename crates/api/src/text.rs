@@ -31,19 +31,33 @@ pub fn tail(text: &str, bytes: usize) -> &str {
     }
 }
 
-/// Escapes characters that control a terminal or reorder its text, in the form that JSON uses. Keeps line breaks. Removes colors, which
-/// many logs have.
+/// Removes the codes that set the colors of a terminal, which many logs have.
+pub fn without_colors(text: &str) -> String {
+    let mut parts = text.split("\x1b[");
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';').strip_prefix('m') {
+            Some(rest) => plain.push_str(rest),
+            None => plain.extend(["\x1b[", part]),
+        }
+    }
+    plain
+}
+
+/// Replaces each word that contains a digit, so that `took 12s` and `took 13s` have the same pattern.
+pub fn pattern(text: &str) -> String {
+    let mut pattern = String::with_capacity(text.len());
+    for part in text.split_inclusive(|c: char| !c.is_alphanumeric()) {
+        let (word, separator) = part.split_at(part.trim_end_matches(|c: char| !c.is_alphanumeric()).len());
+        pattern.extend([if word.contains(|c: char| c.is_ascii_digit()) { "#" } else { word }, separator]);
+    }
+    pattern
+}
+
+/// Escapes characters that control a terminal or reorder its text, in the form that JSON uses. Keeps line breaks, and removes colors.
 pub fn printable(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
-    let mut rest = text.chars();
-    while let Some(c) = rest.next() {
-        if c == '\x1b'
-            && let Some(code) = rest.as_str().strip_prefix('[')
-            && let Some(after) = code.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';').strip_prefix('m')
-        {
-            rest = after.chars();
-            continue;
-        }
+    for c in without_colors(text).chars() {
         // The characters of the last two ranges change the direction of the text that follows.
         if (c.is_control() && c != '\n') || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
             // Writing to a string does not fail.

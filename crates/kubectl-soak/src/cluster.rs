@@ -110,6 +110,14 @@ impl Cluster {
         Self { namespace: namespace.unwrap_or(&self.namespace).to_owned(), ..self.clone() }
     }
 
+    /// Returns the cluster and the name of a run that is given as NAME or NAMESPACE/NAME.
+    pub fn locate<'a>(&self, run: &'a str) -> (Self, &'a str) {
+        match run.split_once('/') {
+            Some((namespace, name)) => (Self { namespace: namespace.to_owned(), ..self.clone() }, name),
+            None => (self.clone(), run),
+        }
+    }
+
     /// Returns the client, for objects outside the namespace.
     pub fn client(&self) -> Client {
         self.client.clone()

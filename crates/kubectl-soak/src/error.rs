@@ -27,6 +27,8 @@ pub(crate) enum CliError {
     RerunPending { name: String, attempt: u32 },
     #[error("{0}")]
     InvalidRun(String),
+    #[error("{0}")]
+    InvalidWorkload(String),
     #[error("failed to write {path}: {source}")]
     Write { path: PathBuf, source: std::io::Error },
     #[error("{0}")]

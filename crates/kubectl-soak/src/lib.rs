@@ -2,9 +2,11 @@
 //!
 //! This crate may use `soak-plan`, `soak-store` and `soak-net`, but neither the engine nor the actions.
 
+mod access;
 mod cluster;
 pub mod commands;
 mod error;
+mod init;
 mod input;
 mod output;
 pub mod report;

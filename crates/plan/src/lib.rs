@@ -9,6 +9,7 @@ mod error;
 pub mod injection;
 pub mod monitor;
 pub mod patch;
+pub mod permissions;
 pub mod protocol;
 pub mod run;
 pub mod schedule;

@@ -49,3 +49,11 @@ monitors:
     cluster: primary
     http:
       service: {name: shop, namespace: shop, port: 8443, scheme: HTTPS, path: /health}
+  - name: logs
+    podLogs:
+      namespace: shop
+      selector: {matchLabels: {app: shop}}
+      container: web
+      patterns: ['^panic:', DATA RACE]
+      ignore: [recovered]
+      policy: FailCycle

@@ -80,6 +80,9 @@ spec:
   # Results
   monitors:
     - {name: pods, podHealth: {policy: FailCycle}}
+  evidence:
+    pods: [{cluster: primary, namespace: shop, selector: {matchLabels: {app: shop}}}]
+    redact: [{secretName: database}]
   snapshots:
     - {apiVersion: apps/v1, kind: Deployment, name: shop, namespace: shop}
     - {apiVersion: v1, kind: Pod, selector: {matchLabels: {app: shop}}}
@@ -96,7 +99,7 @@ spec:
   notifications:
     secretName: chat                             # has the URL
     type: Webhook                                # or Alertmanager, without a body
-    body: {text: "${notification.text}"}         # unset: CloudEvents
+    body: {text: "${notification.escapedText}"}  # unset: CloudEvents
 
   # Control
   dryRun: false

@@ -8,11 +8,11 @@ use kube::runtime::reflector::ObjectRef;
 use super::{cache::RunCache, prepare::plans::PlanResult};
 use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::monitors::{MonitorCluster, MonitorContext, Monitors};
-use soak_analysis::{Bucket, Series};
+use soak_analysis::Series;
 use soak_api::{
     Reason, RunState, SoakRun,
     checkpoint::SectionStatus,
-    records::{AlertRecord, BucketRecord, MonitorRecord, SeriesRecord},
+    records::{AlertRecord, MatchedLine, MonitorRecord, SeriesRecord},
 };
 use soak_engine::monitor::{self, bucket_width, was_firing_during};
 use soak_limits::memory::CacheMemory;
@@ -105,7 +105,7 @@ pub fn latest_alerts(status: &RunState) -> Vec<AlertRecord> {
     status.alerts.iter().flat_map(|alerts| &alerts.items).filter_map(AlertRecord::of).collect()
 }
 
-/// Returns the samples of a section.
+/// Returns the samples of a section. Matched lines are not redacted yet.
 pub fn section_samples(
     plan: &Plan,
     status: &RunState,
@@ -121,27 +121,30 @@ pub fn section_samples(
             series.merge_range(&observation.series, from, until);
             pods.merge_range(&observation.pods, from, until);
         }
-        (series, pods)
+        (series, pods, observations.get(&monitor.name).map(|it| it.lines.until(until)).unwrap_or_default())
     })
 }
 
-/// Returns the samples of the whole run.
+/// Returns the samples of the whole run. Matched lines are not redacted yet.
 pub fn run_samples(
     plan: &Plan,
     status: &RunState,
     observations: &BTreeMap<String, MonitorObservation>,
 ) -> Vec<MonitorRecord> {
-    monitor_records(plan, status, |monitor| monitor::samples(monitor, status, observations))
+    monitor_records(plan, status, |monitor| {
+        let (series, pods) = monitor::samples(monitor, status, observations);
+        (series, pods, observations.get(&monitor.name).map(|it| it.lines.first.clone()).unwrap_or_default())
+    })
 }
 
 fn monitor_records(
     plan: &Plan,
     status: &RunState,
-    samples: impl Fn(&MonitorPlan) -> (Series, PodSeries),
+    samples: impl Fn(&MonitorPlan) -> (Series, PodSeries, Vec<MatchedLine>),
 ) -> Vec<MonitorRecord> {
     let record = |monitor: &MonitorPlan| {
-        let (series, pods) = samples(monitor);
-        let mut pods: Vec<_> = pods.pods().iter().map(|pod| pod.map(series_record)).collect();
+        let (series, pods, lines) = samples(monitor);
+        let mut pods: Vec<_> = pods.pods().iter().map(|pod| pod.map(|series| SeriesRecord::from(series))).collect();
         let subjects = pods.iter_mut().filter_map(|it| Some((it.pod.clone(), it.series.remove(VALUE)?))).collect();
         pods.retain(|pod| !pod.series.is_empty());
         MonitorRecord {
@@ -150,23 +153,13 @@ fn monitor_records(
             samples: series.buckets().iter().map(|bucket| u64::from(bucket.count)).sum(),
             fired: status.monitors().iter().find(|it| it.name == monitor.name).map_or(0, |it| it.fired),
             width_milliseconds: series.width(),
-            buckets: bucket_records(&series),
+            buckets: SeriesRecord::from(&series).buckets,
             pods,
             series: subjects,
+            lines,
         }
     };
     plan.monitors.iter().map(record).collect()
-}
-
-fn series_record(series: &Series) -> SeriesRecord {
-    SeriesRecord { width_milliseconds: series.width(), buckets: bucket_records(series) }
-}
-
-fn bucket_records(series: &Series) -> Vec<BucketRecord> {
-    let width = i64::try_from(series.width()).unwrap_or(i64::MAX);
-    let record =
-        |bucket: &Bucket| (bucket.index.saturating_mul(width), bucket.count, bucket.min, bucket.mean, bucket.max);
-    series.buckets().iter().map(record).collect()
 }
 
 #[cfg(test)]

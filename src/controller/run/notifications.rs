@@ -203,7 +203,8 @@ fn scope(run: &SoakRun, plan: Option<&Plan>) -> Scope {
 /// Returns the failed step of a section from its record. Without the record, the result is empty.
 async fn failed_step(ctx: &RunContext, run: &SoakRun, record: RecordRef) -> FailedStep {
     match timeout(RECORD_TIMEOUT, read_record(ctx, run, record)).await {
-        Ok(Ok(Some(record))) => find_failed_step(&record),
+        Ok(Ok(Some(record))) if redaction::load(ctx, run).await.can_publish_logs() => find_failed_step(&record),
+        Ok(Ok(Some(record))) => FailedStep { log: String::new(), ..find_failed_step(&record) },
         Ok(Ok(None)) | Err(_) => FailedStep::default(),
         Ok(Err(error)) => {
             debug!(%error, "failed to read the record for a notification");
@@ -243,6 +244,7 @@ fn notification_variable(run: &SoakRun, notification: &Notification, step: &Fail
     let Notification { id, kind, at, severity, reason, message, subject, record, omitted, released_at: _ } =
         notification;
     let FailedStep { name, log, command } = step;
+    let (message, log) = (&text::without_colors(message), &text::without_colors(log));
     let run = format!(
         "{}/{}",
         run.metadata.namespace.as_deref().unwrap_or_default(),
@@ -257,10 +259,13 @@ fn notification_variable(run: &SoakRun, notification: &Notification, step: &Fail
             lines.push(format!("{title}{value}"));
         }
     }
+    let text = lines.join("\n");
+    // Slack would turn `<!channel>` in a log into a mention.
+    let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     json!({
         "id": id, "type": kind.as_str(), "time": format_time(*at), "severity": severity.as_str(), "subject": subject,
         "cycle": record.map_or(0, |record| record.cycle), "step": name, "reason": reason, "message": message,
-        "log": log, "command": command, "omitted": omitted, "text": lines.join("\n"),
+        "log": log, "command": command, "omitted": omitted, "text": text, "escapedText": escaped,
     })
 }
 

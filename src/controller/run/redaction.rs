@@ -5,7 +5,7 @@
 //! Secrets, and their values are not redacted.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::HashMap,
     io::{self, Read, Write},
     sync::{Arc, Weak},
     time::Duration,
@@ -21,17 +21,16 @@ use tracing::warn;
 
 use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::steps::RunIdentity;
-use soak_api::{Reason, SoakRun, SoakRunSpec, checkpoint::OutputValue, limits, records::digest, text};
+use soak_api::{Reason, SoakRun, checkpoint::OutputValue, limits, records::digest, text};
 use soak_limits::{LIMITS, memory::CacheMemory};
-use soak_net::cluster::object::is_path_segment;
-use soak_plan::{StepObservation, StepResult, protocol::observations::MAX_OBSERVED_MESSAGE};
+use soak_plan::{StepObservation, StepResult, permissions::secret_names, protocol::observations::MAX_OBSERVED_MESSAGE};
 
 /// Replacement for a value.
 const REDACTED: &str = "[redacted]";
+/// Replacement for lines of a log.
+pub const LOG_WITHHELD: &str = "the log is not shown, because the service account can't read a Secret to redact it";
 /// Minimum length of a redacted value. Shorter values, such as `true` or a port, also occur in other text.
 const MIN_LENGTH: usize = 6;
-/// Maximum number of Secrets whose values are redacted.
-const MAX_SECRETS: usize = 256;
 /// Maximum total length of these values, in bytes. The redactor stores each value in several encodings, and each of its
 /// lines.
 const MAX_BYTES: usize = 1 << 20;
@@ -54,6 +53,8 @@ pub struct Redactor(Arc<SecretValues>);
 struct SecretValues {
     /// Values in descending order of length, so that a value is replaced before a shorter one that it contains.
     strings: Vec<String>,
+    /// Whether a Secret could not be read, so that logs can contain further values.
+    is_incomplete: bool,
     _memory: CacheMemory,
 }
 
@@ -72,12 +73,13 @@ impl Redactors {
         loop {
             let reader = LIMITS.secret_readers.acquire(namespace).await;
             let (values, complete) = read().await;
-            let (key, bytes) = ((namespace.to_owned(), digest(&json!(values).to_string())), estimate_memory(&values));
+            let (key, bytes) =
+                ((namespace.to_owned(), digest(&json!((&values, complete)).to_string())), estimate_memory(&values));
             if let Some(known) = self.find(&key) {
                 return (known, complete);
             }
             if memory.resize(bytes).is_ok() {
-                return (self.insert(key, Redactor::with_memory(values, memory)), complete);
+                return (self.insert(key, Redactor::with_memory(values, complete, memory)), complete);
             }
             // The values don't count towards any limit, so the task reads them again when it has the memory.
             drop((values, reader));
@@ -111,10 +113,10 @@ impl Redactor {
     /// Creates a redactor for these values and their base64 encodings.
     #[cfg(test)]
     pub(crate) fn new(values: impl IntoIterator<Item = ByteString>) -> Self {
-        Self::with_memory(values, CacheMemory::default())
+        Self::with_memory(values, true, CacheMemory::default())
     }
 
-    fn with_memory(values: impl IntoIterator<Item = ByteString>, memory: CacheMemory) -> Self {
+    fn with_memory(values: impl IntoIterator<Item = ByteString>, is_complete: bool, memory: CacheMemory) -> Self {
         let mut all: Vec<String> = Vec::new();
         for value in values {
             let encoded = json!(value).as_str().unwrap_or_default().to_owned();
@@ -132,12 +134,17 @@ impl Redactor {
         all.sort_unstable_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
         all.dedup();
         all.truncate(MAX_VALUES);
-        Self(Arc::new(SecretValues { strings: all, _memory: memory }))
+        Self(Arc::new(SecretValues { strings: all, is_incomplete: !is_complete, _memory: memory }))
     }
 
     /// Returns whether there are no values to redact.
     pub fn is_empty(&self) -> bool {
         self.0.strings.is_empty()
+    }
+
+    /// Returns whether lines of logs may appear in the status, in events and in notifications.
+    pub fn can_publish_logs(&self) -> bool {
+        !self.0.is_incomplete
     }
 
     /// Replaces the values in a string.
@@ -271,6 +278,9 @@ impl Redactor {
                 StepObservation::NotReady { since, message: clean(message) }
             }
             StepObservation::Finished(mut end) => {
+                if !self.can_publish_logs() {
+                    remove_log(&mut end);
+                }
                 if let Some(failure) = &mut end.failure {
                     failure.message = clean(std::mem::take(&mut failure.message));
                 }
@@ -288,6 +298,26 @@ impl Redactor {
                 StepObservation::Finished(end)
             }
         }
+    }
+}
+
+/// Removes the end of a log from the result of a step. Messages quote it after the exit code, and outputs can be parsed from it.
+fn remove_log(result: &mut StepResult) {
+    let shorten = |message: &mut String| {
+        if let Some((start, rest)) = message.split_once("exit code ")
+            && let Some((code, _)) = rest.split_once(':')
+        {
+            *message = format!("{start}exit code {code}; {LOG_WITHHELD}");
+        }
+    };
+    if let Some(failure) = result.failure.as_mut().filter(|failure| failure.exit_code.is_some()) {
+        shorten(&mut failure.message);
+        result.outputs.retain(|_, output| !matches!(output, OutputValue::Text(_)));
+    }
+    if let Some(pods) = &mut result.failed_pods {
+        pods.log.clear();
+        pods.failures.iter_mut().for_each(|failure| shorten(&mut failure.message));
+        result.failure.iter_mut().for_each(|failure| shorten(&mut failure.message));
     }
 }
 
@@ -309,18 +339,22 @@ pub async fn load_for(
         return redactor;
     }
     let names = secret_names();
-    let (redactor, complete) = ctx.redactors.get(&identity.namespace, || read_values(ctx, identity, &names)).await;
+    let client = || ctx.controller.clusters.operator_cluster().clients.client(&identity.account()).ok();
+    let secrets = (!names.is_empty()).then(client).flatten().map(|client| Api::namespaced(client, &identity.namespace));
+    let (redactor, complete) = ctx.redactors.get(&identity.namespace, || read_values(secrets.as_ref(), &names)).await;
     cache.set_redactor(redactor.clone(), complete);
     redactor
 }
 
+/// Returns a redactor for Secrets in any namespace or cluster, which is not cached. `namespace` is that of the run.
+pub async fn load_other(ctx: &RunContext, namespace: &str, secrets: &Api<Secret>, names: &[String]) -> Redactor {
+    ctx.redactors.get(namespace, || read_values(Some(secrets), names)).await.0
+}
+
 /// Returns the values of Secrets, and whether all Secrets could be read.
-async fn read_values(ctx: &RunContext, identity: &RunIdentity, names: &[String]) -> (Vec<ByteString>, bool) {
+async fn read_values(secrets: Option<&Api<Secret>>, names: &[String]) -> (Vec<ByteString>, bool) {
     let (mut values, mut complete) = (Vec::new(), true);
-    if !names.is_empty()
-        && let Ok(client) = ctx.controller.clusters.operator_cluster().clients.client(&identity.account())
-    {
-        let secrets: Api<Secret> = Api::namespaced(client, &identity.namespace);
+    if let Some(secrets) = secrets {
         let mut bytes = 0;
         for name in names {
             match secrets.get_opt(name).await {
@@ -334,7 +368,7 @@ async fn read_values(ctx: &RunContext, identity: &RunIdentity, names: &[String])
                             limit = MAX_BYTES,
                             "the values of Secrets are too large to be redacted in logs"
                         );
-                        break;
+                        return (values, false);
                     }
                     values.extend(found);
                 }
@@ -346,33 +380,6 @@ async fn read_values(ctx: &RunContext, identity: &RunIdentity, names: &[String])
         }
     }
     (values, complete)
-}
-
-/// Returns the names of the Secrets to which a spec refers.
-pub fn secret_names(spec: &SoakRunSpec) -> Vec<String> {
-    let mut found = BTreeSet::new();
-    collect_secret_names(&serde_json::to_value(spec).unwrap_or_default(), &mut found);
-    // Other names would change the URL of the request.
-    found.into_iter().filter(|name| is_path_segment(name)).take(MAX_SECRETS).collect()
-}
-
-fn collect_secret_names(value: &Value, found: &mut BTreeSet<String>) {
-    match value {
-        Value::Object(fields) => {
-            for (key, inner) in fields {
-                let name = match key.as_str() {
-                    "secretKeyRef" | "secretRef" => inner["name"].as_str(),
-                    "secret" => inner["secretName"].as_str().or(inner["name"].as_str()),
-                    "secretName" => inner.as_str(),
-                    _ => None,
-                };
-                found.extend(name.map(str::to_owned));
-                collect_secret_names(inner, found);
-            }
-        }
-        Value::Array(items) => items.iter().for_each(|item| collect_secret_names(item, found)),
-        _ => {}
-    }
 }
 
 #[cfg(test)]
@@ -500,7 +507,7 @@ mod tests {
 
     #[test]
     fn all_secret_references_are_found() {
-        let spec: SoakRunSpec = serde_json::from_value(json!({
+        let spec: soak_api::SoakRunSpec = serde_json::from_value(json!({
             "serviceAccountName": "soak",
             "results": {"objectStore": {"url": "s3://b", "secretName": "store"}},
             "phases": [{"name": "p", "steps": [{"name": "s", "pod": {
@@ -555,5 +562,17 @@ mod tests {
         let observation = StepObservation::Finished(StepResult { failed_pods, ..StepResult::succeeded() });
         let clean = format!("{:?}", Redactor::new([ByteString(b"hunter22".into())]).redact_observation(observation));
         assert_eq!(clean.matches("wrong password [redacted]").count(), 2, "{clean}");
+    }
+
+    #[test]
+    fn logs_stay_out_of_results_if_secret_is_unreadable() {
+        let mut result = StepResult::failed(Reason::NonZeroExit, "exit code 1: login with hunter22 refused");
+        result.failure.as_mut().unwrap().exit_code = Some(1);
+        result.outputs.insert("PASSWORD".into(), OutputValue::Text("hunter22".into()));
+        let observation = StepObservation::Finished(result);
+        let incomplete = Redactor::with_memory([], false, CacheMemory::default());
+        let clean = format!("{:?}", incomplete.redact_observation(observation.clone()));
+        assert!(!clean.contains("hunter22") && clean.contains("exit code 1; the log is not shown"), "{clean}");
+        assert_eq!(Redactor::default().redact_observation(observation.clone()), observation);
     }
 }

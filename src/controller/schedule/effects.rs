@@ -10,16 +10,12 @@ use serde_json::json;
 
 use super::{ScheduleReconciler, cache::Task};
 use crate::controller::driver::{ReconcileError, machine};
-use soak_api::{
-    Reason, SoakRun, SoakTemplate,
-    names::GROUP,
-    spec::{fields::check_run, soakschedule::ConcurrencyPolicy},
-};
+use soak_api::{Reason, SoakRun, SoakTemplate, spec::fields::check_run};
 use soak_engine::schedule::{Problem, ScheduleEffect};
 use soak_expr::blocking::run_blocking;
 use soak_limits::clock;
 use soak_net::cluster::{
-    access::{self, Permission},
+    access,
     client::Account,
     error::{ApiFailure, Class},
     kinds::Kind,
@@ -119,10 +115,10 @@ impl ScheduleReconciler<'_> {
 
     async fn check_permissions(&self) -> Result<(), Problem> {
         let account = self.account();
-        let permission = |verb: &str| Permission::new(verb, GROUP, &SoakRun::plural(&()), Some(&account.namespace));
-        let mut permissions = BTreeMap::from([(permission("delete"), "the history limits".to_owned())]);
-        if self.schedule.spec.concurrency_policy == ConcurrencyPolicy::Replace {
-            permissions.insert(permission("patch"), "spec.concurrencyPolicy".to_owned());
+        let mut permissions = BTreeMap::new();
+        for requirement in soak_plan::permissions::for_schedule(&self.schedule.spec).known {
+            let required = requirement.permissions(&SoakRun::plural(&()), true, &account.namespace);
+            permissions.extend(required.into_iter().map(|permission| (permission, requirement.field.clone())));
         }
         match access::describe_missing_permissions(
             self.ctx.controller.clusters.operator_cluster(),

@@ -86,6 +86,7 @@ fn cycle(run: &RunRef, number: u32, noise: &mut Noise) -> CycleRecord {
         truncated: false,
         full_digest: None,
         snapshot: None,
+        evidence: None,
         alerts: Vec::new(),
         monitors: Vec::new(),
         environment: Environment::default(),
@@ -173,7 +174,7 @@ fn add_events(cycle: &mut CycleRecord, delay: f64) {
         let lines: Vec<String> =
             (1..=50).map(|line| format!("key k-{line:03}: expected {}, found nothing", cycle.cycle)).collect();
         let text = lines.join("\n");
-        step.log = Some(LogRecord { file: None, text, truncated: true, bytes: 20_000 });
+        step.log = Some(LogRecord { file: None, may_be_rotated: false, text, truncated: true, bytes: 20_000 });
         cycle.failure = Some(failure);
     }
 }

@@ -1755,6 +1755,84 @@ spec:
                 maxLength: 32
                 nullable: true
                 type: string
+              evidence:
+                description: Pods of the system under test whose logs, events and states are recorded after a failure.
+                nullable: true
+                properties:
+                  pods:
+                    description: Pods whose logs, events and states are kept. The pods of `podLogs` monitors are always included.
+                    items:
+                      description: Selection of pods.
+                      properties:
+                        cluster:
+                          description: Role or cluster of the pods. Defaults to the operator's cluster.
+                          maxLength: 40
+                          nullable: true
+                          type: string
+                        namespace:
+                          description: Namespace of the pods. Defaults to the namespace of the run.
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        selector:
+                          description: Label selector for the pods. Defaults to all pods.
+                          properties:
+                            matchExpressions:
+                              description: Requirements that the labels of the objects must meet.
+                              items:
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 1024
+                                    type: string
+                                  operator:
+                                    description: How the label is compared with the values.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values for `In` and `NotIn`.
+                                    items:
+                                      maxLength: 1024
+                                      type: string
+                                    maxItems: 32
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 32
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 1024
+                                type: string
+                              description: Labels that the objects must have.
+                              maxProperties: 32
+                              type: object
+                          type: object
+                      type: object
+                    maxItems: 4
+                    type: array
+                  redact:
+                    description: Secrets whose values are redacted. The operator also redacts the Secrets that the pods use if it can read them, but checks the permission only for those in this list.
+                    items:
+                      description: Secret with well-known keys in the namespace of the run.
+                      properties:
+                        secretName:
+                          description: Name of the Secret.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - secretName
+                      type: object
+                    maxItems: 32
+                    type: array
+                type: object
               failurePolicy:
                 description: Conditions under which failed cycles end the run early.
                 properties:
@@ -2501,7 +2579,7 @@ spec:
                   description: Check that runs alongside the steps, from the start to the end of the run.
                   properties:
                     alerts:
-                      description: Alert rules. If unset, `podHealth` and `http` have default rules.
+                      description: Alert rules. If unset, `podHealth`, `podLogs` and `http` have default rules.
                       items:
                         description: Rule that fires an alert.
                         properties:
@@ -2539,7 +2617,7 @@ spec:
                             - Critical
                             type: string
                           when:
-                            description: CEL condition under which the alert fires. It can read the sample as `value`, and the data of the monitor as `object` (`resource`), `pod` (`podHealth`), `usage` (`podUsage`), `labels` (`promql`) or `response` (`http`).
+                            description: CEL condition under which the alert fires. It can read the sample as `value`, and the data of the monitor as `object` (`resource`), `pod` (`podHealth`), `usage` (`podUsage`), `log` (`podLogs`), `labels` (`promql`) or `response` (`http`).
                             maxLength: 4096
                             minLength: 1
                             type: string
@@ -2553,7 +2631,7 @@ spec:
                       - name
                       x-kubernetes-list-type: map
                     cluster:
-                      description: Role or cluster that is monitored. Only for `resource`, `podHealth`, `podUsage` and `http.service`. Defaults to the operator's cluster.
+                      description: Role or cluster that is monitored. Only for `resource`, `podHealth`, `podUsage`, `podLogs` and `http.service`. Defaults to the operator's cluster.
                       maxLength: 40
                       nullable: true
                       type: string
@@ -2699,6 +2777,89 @@ spec:
                               maxProperties: 32
                               type: object
                           type: object
+                      type: object
+                    podLogs:
+                      description: Pods whose logs are searched for patterns. The records keep the first matching lines. If `alerts` is unset, the alert `LogMatched` fires at each match.
+                      nullable: true
+                      properties:
+                        container:
+                          description: Name of the container whose log is read. Defaults to all containers.
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        ignore:
+                          description: Regular expressions for lines that never match.
+                          items:
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          maxItems: 16
+                          type: array
+                        namespace:
+                          description: Namespace of the pods. Defaults to the namespace of the run.
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        patterns:
+                          description: Regular expressions, such as `panic` or `(?i)data race`. A line matches if it contains a match of one of them.
+                          items:
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          maxItems: 16
+                          minItems: 1
+                          type: array
+                        policy:
+                          default: Record
+                          description: 'Effect of the default alert on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own `alerts`.'
+                          enum:
+                          - Record
+                          - FailCycle
+                          - FailRun
+                          - Abort
+                          type: string
+                        selector:
+                          description: Label selector for the pods. Defaults to all pods.
+                          properties:
+                            matchExpressions:
+                              description: Requirements that the labels of the objects must meet.
+                              items:
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 1024
+                                    type: string
+                                  operator:
+                                    description: How the label is compared with the values.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values for `In` and `NotIn`.
+                                    items:
+                                      maxLength: 1024
+                                      type: string
+                                    maxItems: 32
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 32
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 1024
+                                type: string
+                              description: Labels that the objects must have.
+                              maxProperties: 32
+                              type: object
+                          type: object
+                      required:
+                      - patterns
                       type: object
                     podUsage:
                       description: Pods whose CPU, memory and disk usage is monitored, without Prometheus.
@@ -2865,7 +3026,7 @@ spec:
                       - kind
                       type: object
                     value:
-                      description: 'CEL expression for the sample, which must be a number or a boolean. The default depends on the source: 1 for each object, the number of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`), the value of a time series, or the response time in milliseconds.'
+                      description: 'CEL expression for the sample, which must be a number or a boolean. The default depends on the source: 1 for each object, the number of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`), its new matching lines (`podLogs`), the value of a time series, or the response time in milliseconds.'
                       maxLength: 4096
                       minLength: 1
                       nullable: true

@@ -119,12 +119,6 @@ pub(crate) trait FaultKind {
     }
 }
 
-macro_rules! list_permissions {
-    (() $($(#[$doc:meta])* $field:ident $name:literal $variant:ident($type:ident);)+) => {};
-}
-
-soak_api::fault_kinds!([list_permissions]());
-
 /// Selects the targets and returns their journal entries. Changes nothing.
 pub async fn find_targets(ctx: &FaultContext<'_>) -> TargetSearch {
     let Some(plan) = ctx.plan else {

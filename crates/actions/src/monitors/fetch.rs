@@ -8,16 +8,20 @@ use std::{
 
 use chrono::{DateTime, Utc};
 use futures::{FutureExt, future::BoxFuture};
-use kube::{ResourceExt, api::DynamicObject, core::SelectorExt};
+use kube::{Api, ResourceExt, api::DynamicObject, core::SelectorExt};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use super::{MonitorCluster, MonitorContext, pods, promql, usage};
+use super::{MonitorCluster, MonitorContext, logs::LogWatch, pods, promql, usage};
 use crate::steps::objects::manifest::restore_strings;
-use soak_api::spec::{
-    monitor::{HttpMonitor, PodHealthMonitor, PodUsageMonitor, PromqlMonitor},
-    selector::{self, Selector},
-    step::Header,
+use soak_api::{
+    names::label,
+    records::MatchedLine,
+    spec::{
+        monitor::{HttpMonitor, PodHealthMonitor, PodLogsMonitor, PodUsageMonitor, PromqlMonitor},
+        selector::{self, Selector},
+        step::Header,
+    },
 };
 use soak_expr::{Scope, render_json};
 use soak_limits::{clock, memory};
@@ -49,6 +53,9 @@ pub(super) struct Fetcher {
     /// Time at which a failed fetch is repeated, regardless of the interval.
     retry_at: Option<DateTime<Utc>>,
     recent: pods::RecentPeriod,
+    /// Time until which the monitor was evaluated before this process started it.
+    observed_until: DateTime<Utc>,
+    logs: Option<LogWatch>,
 }
 
 impl Fetcher {
@@ -63,6 +70,8 @@ impl Fetcher {
             request_timeout: plan.request_timeout(),
             listing: None,
             retry_at: None,
+            observed_until,
+            logs: None,
         }
     }
 
@@ -74,8 +83,15 @@ impl Fetcher {
                 _ => std::future::pending().await,
             }
         };
+        let line = async {
+            match &self.logs {
+                Some(logs) => logs.matched().await,
+                None => std::future::pending().await,
+            }
+        };
         tokio::select! {
             () = object => {}
+            () = line => {}
             () = tokio::time::sleep(self.retry_at.map_or(Duration::MAX, clock::until)) => {}
             Ok(()) = self.cluster.changed() => {}
         }
@@ -117,6 +133,7 @@ impl Fetcher {
                 }))
             }
             Source::PodUsage(it) => self.fetch_usage(&it).await,
+            Source::PodLogs(it) => self.fetch_matches(&it).await,
             Source::Promql(it) => self.query_prometheus(&it).await.map(Some),
             Source::Http(it) => self.send_request(&it).await,
         }
@@ -141,6 +158,7 @@ impl Fetcher {
         }
         if !self.listing.as_ref().is_some_and(|listing| listing.belongs_to(&cluster.watches)) {
             self.listing = None;
+            self.logs.iter_mut().for_each(|logs| logs.restart(clock::now()));
             // Holding a cluster keeps its connection open, even if its credentials have been replaced, so release it during the request.
             let kinds = cluster.kinds.clone();
             let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
@@ -185,6 +203,30 @@ impl Fetcher {
         };
         let subjects = pods.iter().map(|pod| usage::subject(pod, found.get(uid(&**pod)))).collect();
         Ok(Some(with_cluster(&cluster_name, subjects)))
+    }
+
+    async fn fetch_matches(&mut self, it: &PodLogsMonitor) -> Result<Option<Vec<Subject>>, String> {
+        let Some((cluster_name, mut pods)) = self.list_objects("v1", "Pod", it.namespace.as_deref()).await? else {
+            return Ok(None);
+        };
+        let selector = selector::parse(&it.selector)?;
+        // The logs of workers quote the errors of the system.
+        pods.retain(|pod| selector.matches(pod.labels()) && !pod.labels().contains_key(label::WORKER));
+        let MonitorCluster { name, connection } = self.cluster.borrow().clone();
+        let Some(cluster) = connection?.filter(|_| name == cluster_name) else { return Ok(None) };
+        let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
+        let api = Api::namespaced(client, self.namespace(it.namespace.as_deref()));
+        let logs = match &mut self.logs {
+            Some(logs) => logs,
+            none => none.insert(LogWatch::new(it, &self.ctx.namespace, self.observed_until)?),
+        };
+        logs.follow(&api, &pods, it.container.as_deref()).await?;
+        Ok(Some(with_cluster(&cluster_name, logs.subjects(&pods)?)))
+    }
+
+    /// Returns the first lines that matched in the last evaluation of a `podLogs` monitor. The next one counts only later lines.
+    pub(super) fn take_lines(&mut self) -> Vec<MatchedLine> {
+        self.logs.as_mut().map(LogWatch::take_lines).unwrap_or_default()
     }
 
     /// Returns the namespace in the spec, or that of the run.
@@ -289,6 +331,7 @@ pub(super) fn render(source: &Source, scope: &Scope) -> Result<Source, String> {
         Source::Resource(_) => Source::Resource(serde_json::from_value(fields).map_err(read)?),
         Source::PodHealth(_) => Source::PodHealth(serde_json::from_value(fields).map_err(read)?),
         Source::PodUsage(_) => Source::PodUsage(serde_json::from_value(fields).map_err(read)?),
+        Source::PodLogs(_) => Source::PodLogs(serde_json::from_value(fields).map_err(read)?),
         Source::Promql(_) => Source::Promql(serde_json::from_value(fields).map_err(read)?),
         Source::Http(_) => Source::Http(serde_json::from_value(fields).map_err(read)?),
     })

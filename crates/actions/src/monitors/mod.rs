@@ -7,8 +7,8 @@
 //! This folder may use `soak-net` and the plans of monitors. It changes nothing in a cluster.
 
 mod fetch;
-mod permissions;
-mod pods;
+mod logs;
+pub(crate) mod pods;
 mod promql;
 mod usage;
 
@@ -38,7 +38,6 @@ use soak_net::{
 use soak_plan::monitor::{MonitorError, MonitorObservation, MonitorPlan, Subject, SubjectEvaluation};
 
 pub(crate) use fetch::empty_response;
-pub use permissions::validate;
 
 /// Minimum time between evaluations that are caused by changes of a watched object.
 const CHANGE_DELAY: Duration = Duration::from_millis(500);
@@ -246,12 +245,15 @@ async fn run_monitor(
             }
             other => other,
         };
+        let lines = if evaluation.is_ok() { fetcher.take_lines() } else { Vec::new() };
         let has_changed = {
             let mut observation = observation.lock();
             let observation = observation.get_or_insert_with(|| MonitorObservation::new(&plan, now));
             observation.read_at = is_current.then_some(started_at).or(observation.read_at);
             observation.has_outage = has_outage;
-            let has_changed = observation.update(now, evaluation, sampled);
+            observation.lines.add(now, &lines);
+            // Each matching line counts in exactly one sample.
+            let has_changed = observation.update(now, evaluation, sampled || !lines.is_empty());
             // If a request has timed out, the evaluation is `Ok`, but its subject has an error.
             if let Some((failed_at, _)) = &mut observation.error {
                 *failed_at = since.trunc_subsecs(3).min(*failed_at);

@@ -45,7 +45,7 @@ impl RecentPeriod {
 }
 
 /// Returns the states of all containers.
-fn containers(pod: &DynamicObject) -> Vec<&Value> {
+pub(crate) fn containers(pod: &DynamicObject) -> Vec<&Value> {
     let status = &pod.data["status"];
     ["initContainerStatuses", "containerStatuses"]
         .iter()

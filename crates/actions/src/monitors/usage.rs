@@ -20,9 +20,8 @@ use soak_api::spec::selector::Selector;
 use soak_expr::parse_quantity;
 use soak_limits::fair::{self, NAMESPACE};
 use soak_net::cluster::{
-    access::Permission,
     error::{ApiFailure, Class},
-    kinds::{Kind, KindCache, group_version_kind, uid},
+    kinds::{KindCache, group_version_kind, uid},
     object::is_path_segment,
     pod_summary::convert_time,
 };
@@ -46,17 +45,6 @@ pub(super) struct Usage {
     memory: Option<f64>,
     /// Ephemeral storage in bytes.
     disk: Option<f64>,
-}
-
-/// Returns the permission to read the resource usage of the pods in a namespace.
-pub(super) async fn permission(client: &Client, kinds: &KindCache, namespace: &str) -> Result<Permission, ApiFailure> {
-    match kinds.get(client, &metrics_kind()).await {
-        Ok(Kind { resource, .. }) => Ok(Permission::new("list", &resource.group, &resource.plural, Some(namespace))),
-        Err(failure) if failure.is_not_found() => {
-            Ok(Permission::new("get", "", "nodes", None).with_subresource("proxy"))
-        }
-        Err(failure) => Err(failure),
-    }
 }
 
 /// Returns the resource usage of `pods`, which are in `namespace` and match the selector, by UID.
@@ -347,8 +335,6 @@ mod tests {
         let found = fetch_from(&client).await.unwrap();
         let expected = Usage { cpu: Some(0.375), memory: Some(532.0 * MIB), disk: None };
         assert_eq!(found, HashMap::from([("0d1e".into(), expected)]), "shop-1 was replaced after the measurement");
-        let permission = permission(&client, &KindCache::default(), "shop").await.unwrap();
-        assert_eq!(permission.to_string(), "list pods.metrics.k8s.io in namespace shop");
     }
 
     /// Response of the kubelet of Kubernetes 1.37, without the fields about the network and the volumes.
@@ -404,8 +390,6 @@ mod tests {
         let found = fetch_from(&client).await.unwrap();
         let other = Usage { cpu: Some(0.0005), memory: Some(7_733_248.0), disk: None };
         assert_eq!(found, HashMap::from([("0d1e".into(), shop), ("9f3a".into(), other)]));
-        let permission = permission(&client, &KindCache::default(), "shop").await.unwrap();
-        assert_eq!(permission.to_string(), "get nodes/proxy in the whole cluster");
     }
 
     #[tokio::test(start_paused = true)]

@@ -8,23 +8,17 @@ use super::{
     context::{StartedStep, StepContext, retry_or_fail, run_labels},
     objects::{
         manifest::{as_object, coerce_all_to_strings, coerce_manifest},
-        object::{ObjectClient, ObjectError, PatchKind, WriteMode},
+        object::{ObjectClient, ObjectError, PatchKind, WriteMode, created_object_ref},
     },
     outputs,
-    preflight::{
-        dry_run::{self, DryRunError},
-        permissions::{self, ObjectAccess},
-    },
+    preflight::dry_run::{self, DryRunError},
 };
 use soak_api::{
     Reason,
     names::label,
     spec::step::{ApplyStep, DeleteAfter, ResourceRef},
 };
-use soak_net::cluster::{
-    access::Permission,
-    error::{ApiFailure, Class},
-};
+use soak_net::cluster::error::{ApiFailure, Class};
 use soak_plan::{StepKey, StepObservation, StepResult};
 
 /// Returns a client for the object in a manifest, and the manifest with its expressions evaluated.
@@ -192,16 +186,7 @@ impl StepKind for ApplyStep {
     }
 
     fn object_ref(&self, ctx: &StepContext<'_>) -> Option<ResourceRef> {
-        permissions::created_object_ref(ctx, self)
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        let mut permissions =
-            vec![access.object_permission("get"), access.permission("create"), access.object_permission("patch")];
-        if self.delete_after != DeleteAfter::Never {
-            permissions.push(access.object_permission("delete"));
-        }
-        permissions
+        created_object_ref(ctx, self)
     }
 
     async fn dry_run(&self, ctx: &StepContext<'_>) -> Result<(), DryRunError> {

@@ -8,7 +8,6 @@ use super::{
     StepKind,
     context::{RETRY_DELAY, StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
     objects::object::{ObjectError, WatchedObject, render_reference, watched_object},
-    preflight::permissions::ObjectAccess,
 };
 use soak_api::{
     Reason,
@@ -16,7 +15,6 @@ use soak_api::{
 };
 use soak_limits::clock;
 use soak_net::cluster::{
-    access::Permission,
     error::{ApiFailure, Class},
     kinds::{discover_any_version, group_version_kind, may_be_custom, uid},
     object::describe_deletion,
@@ -164,14 +162,6 @@ impl StepKind for DeleteStep {
 
     fn object_ref(&self, ctx: &StepContext<'_>) -> Option<ResourceRef> {
         render_reference(ctx, &self.object_ref).ok()
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        let mut permissions = vec![access.object_permission("get"), access.object_permission("delete")];
-        if self.wait {
-            permissions.extend(access.permissions(&["list", "watch"]));
-        }
-        permissions
     }
 }
 

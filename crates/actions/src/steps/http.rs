@@ -9,18 +9,14 @@ use super::{
     context::{StartedStep, StepContext, unknown_or_fail},
     objects::manifest::{coerce_all_to_strings, coerce_to_string},
     outputs,
-    preflight::permissions::ObjectAccess,
 };
 use soak_api::{
     Reason,
-    spec::step::{Header, HttpService, HttpStep, ResourceRef, StepSpec, proxy_verb},
+    spec::step::{Header, HttpService, HttpStep, ResourceRef, StepSpec},
 };
 use soak_expr::{Condition, Scope};
 use soak_limits::clock;
-use soak_net::{
-    cluster::access::Permission,
-    request::{Request, RequestFailure, ServiceRequest, send},
-};
+use soak_net::request::{Request, RequestFailure, ServiceRequest, send};
 use soak_plan::{StepObservation, StepResult, run::StepPlan};
 
 const DEFAULT_EXPECTATION: &str = "response.status < 400";
@@ -82,13 +78,6 @@ impl StepKind for HttpStep {
             name: service.resource_name(),
             namespace: service.namespace,
         })
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        if self.service.is_none() {
-            return Vec::new();
-        }
-        vec![access.object_permission(proxy_verb(self.method.as_deref())).with_subresource("proxy")]
     }
 }
 

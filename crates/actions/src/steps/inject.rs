@@ -7,12 +7,9 @@ use serde_json::{Value, json};
 use super::{
     StepKind,
     context::{StartedStep, StepContext, StepHandle},
-    objects::object::{ObjectError, PatchKind, WriteMode, with_readiness},
+    objects::object::{ObjectError, PatchKind, WriteMode, created_object_ref, with_readiness},
     outputs,
-    preflight::{
-        dry_run::{self, DryRunError},
-        permissions::{self, ObjectAccess},
-    },
+    preflight::dry_run::{self, DryRunError},
     resource,
 };
 use soak_api::{
@@ -21,7 +18,7 @@ use soak_api::{
     spec::step::{DeleteAfter, InjectStep, ResourceRef, ResourceStep},
     status::injection::InjectionPhase,
 };
-use soak_net::cluster::{access::Permission, error::ApiFailure};
+use soak_net::cluster::error::ApiFailure;
 use soak_plan::{StepObservation, StepResult, injection::InjectionPlan, run::classify::is_outage};
 
 /// Number of seeds. JSON represents smaller integers exactly.
@@ -159,11 +156,7 @@ impl StepKind for InjectStep {
     }
 
     fn object_ref(&self, ctx: &StepContext<'_>) -> Option<ResourceRef> {
-        permissions::created_object_ref(ctx, self)
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        access.permissions(&["create", "get", "delete", "list", "watch", "patch"])
+        created_object_ref(ctx, self)
     }
 
     async fn dry_run(&self, ctx: &StepContext<'_>) -> Result<(), DryRunError> {

@@ -7,7 +7,6 @@ use super::{
     StepKind,
     context::{StartedStep, StepContext},
     objects::object::{ObjectError, is_path_segment, render_reference},
-    preflight::permissions::ObjectAccess,
 };
 use soak_api::{
     Reason,
@@ -18,7 +17,7 @@ use soak_api::{
     },
     text,
 };
-use soak_net::cluster::{access::Permission, error::classify, kinds::group_version_kind, pages::Pages};
+use soak_net::cluster::{error::classify, kinds::group_version_kind, pages::Pages};
 use soak_plan::StepResult;
 
 /// Maximum number of terminating objects that a `list` step can match.
@@ -34,10 +33,6 @@ impl StepKind for ListStep {
 
     fn object_ref(&self, ctx: &StepContext<'_>) -> Option<ResourceRef> {
         render_reference(ctx, &self.reference()).ok()
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        access.permissions(&["list"])
     }
 }
 

@@ -7,6 +7,8 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, api::LogParams};
 
 use super::context::RunIdentity;
+use crate::log_lines::LogLines;
+use chrono::{DateTime, Utc};
 use soak_api::{limits, names::ARTIFACTS_CONTAINER};
 use soak_net::cluster::{
     Cluster,
@@ -93,6 +95,20 @@ pub(super) async fn read_tail_with(
     let tail = with_timeout(READ_TIMEOUT, read).await?;
     check_log(tail.text.as_bytes())?;
     Ok(tail)
+}
+
+/// Returns the time of the first line that the node has of a step's log, or `None` if the log is empty.
+pub async fn first_line_time(
+    cluster: &Cluster,
+    run: &RunIdentity,
+    pod: &str,
+) -> Result<Option<DateTime<Utc>>, ApiFailure> {
+    let params =
+        LogParams { container: main_container(cluster, run, pod), limit_bytes: Some(64), ..LogParams::default() };
+    let pods = pods(cluster, run)?;
+    let read = async { LogLines::open(&pods, pod, params, None).await?.next().await };
+    let line = with_timeout(READ_TIMEOUT, async { Ok(read.await) }).await??;
+    Ok(line.map(|(at, _)| at))
 }
 
 /// Checks the start of a response. Once a container is removed, the kubelet sends an error message in place of its log.

@@ -35,19 +35,20 @@ mod wait;
 
 use chrono::{DateTime, Utc};
 
-use preflight::{dry_run::DryRunError, permissions::ObjectAccess};
+use preflight::dry_run::DryRunError;
 use soak_api::{each_kind, spec::step::ResourceRef};
-use soak_net::cluster::{access::Permission, error::ApiFailure};
+use soak_net::cluster::error::ApiFailure;
 use soak_plan::StepObservation;
 
 pub use context::{RunIdentity, StartedStep, StepContext, StepHandle, StepSettings};
 pub use load::{Assignment, Supervisor, WorkerHandle, worker_manifest};
 pub use logs::{
-    ContainerLog, LogTail, MAX_BYTES as MAX_LOG_BYTES, MAX_LINES as MAX_LOG_LINES, check_log, read_artifacts, read_log,
-    read_tail, stream_artifacts, stream_log,
+    ContainerLog, LogTail, MAX_BYTES as MAX_LOG_BYTES, MAX_LINES as MAX_LOG_LINES, check_log, first_line_time,
+    read_artifacts, read_log, read_tail, stream_artifacts, stream_log,
 };
 pub use objects::tracked_objects::{DeleteResult, delete_tracked_object};
 pub use pod::{delete_pod, next_check_at, observe_pods, stop_pod};
+pub use preflight::permissions::permission_warnings;
 pub use preflight::validate::validate;
 
 /// Operations of a kind of step. The defaults suit kinds that only send one request.
@@ -81,22 +82,11 @@ trait StepKind {
         None
     }
 
-    /// Returns the permissions that the step needs for this object.
-    fn permissions(&self, _access: &ObjectAccess) -> Vec<Permission> {
-        Vec::new()
-    }
-
     /// Validates the step with a server-side dry run.
     async fn dry_run(&self, _ctx: &StepContext<'_>) -> Result<(), DryRunError> {
         Ok(())
     }
 }
-
-macro_rules! list_permissions {
-    (() $($(#[$doc:meta])* $field:ident $name:literal $variant:ident($type:ident);)+) => {};
-}
-
-soak_api::step_kinds!([list_permissions]());
 
 /// Starts an attempt whose intent is stored. Call it once for each request of the engine.
 ///

@@ -10,16 +10,13 @@ use super::{
         object::{ObjectClient, ObjectError, WriteMode, is_path_segment, render_reference},
     },
     outputs,
-    preflight::{
-        dry_run::{self, DryRunError},
-        permissions::ObjectAccess,
-    },
+    preflight::dry_run::{self, DryRunError},
 };
 use soak_api::{
     Reason,
     spec::step::{PatchStep, PatchType, ResourceRef, StartBehavior},
 };
-use soak_net::cluster::{access::Permission, error::Class};
+use soak_net::cluster::error::Class;
 use soak_plan::StepResult;
 
 /// Returns a client for the object, and the patch with its expressions evaluated.
@@ -70,10 +67,6 @@ impl StepKind for PatchStep {
 
     fn object_ref(&self, ctx: &StepContext<'_>) -> Option<ResourceRef> {
         render_reference(ctx, &self.object_ref).ok()
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        vec![access.object_permission("patch").with_subresource(self.subresource.as_deref().unwrap_or_default())]
     }
 
     async fn dry_run(&self, ctx: &StepContext<'_>) -> Result<(), DryRunError> {

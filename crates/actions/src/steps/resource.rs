@@ -12,12 +12,12 @@ use super::{
     context::{StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
     objects::{
         create::{self, ObjectOwner, object_owner},
-        object::{ObjectClient, ObjectError, WatchedObject, evaluate_conditions, not_ready, watched_object},
+        object::{
+            ObjectClient, ObjectError, WatchedObject, created_object_ref, evaluate_conditions, not_ready,
+            watched_object,
+        },
     },
-    preflight::{
-        dry_run::{self, DryRunError},
-        permissions::{self, ObjectAccess},
-    },
+    preflight::dry_run::{self, DryRunError},
 };
 use soak_api::{
     Reason,
@@ -26,7 +26,6 @@ use soak_api::{
     spec::step::{Action, DeleteAfter, ResourceRef, ResourceStep},
 };
 use soak_net::cluster::{
-    access::Permission,
     error::{ApiFailure, Class},
     kinds::uid,
 };
@@ -220,11 +219,7 @@ impl StepKind for ResourceStep {
     }
 
     fn object_ref(&self, ctx: &StepContext<'_>) -> Option<ResourceRef> {
-        permissions::created_object_ref(ctx, self)
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        access.permissions(&["create", "get", "delete", "list", "watch"])
+        created_object_ref(ctx, self)
     }
 
     async fn dry_run(&self, ctx: &StepContext<'_>) -> Result<(), DryRunError> {

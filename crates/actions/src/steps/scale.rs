@@ -8,14 +8,13 @@ use super::{
     context::{StartedStep, StepContext, StepHandle, failed_request, retry_or_fail},
     objects::object::{ObjectError, PatchKind, WatchedObject, WriteMode, render_reference, watched_object},
     outputs,
-    preflight::permissions::ObjectAccess,
 };
 use soak_api::{
     Reason,
     spec::step::{ResourceRef, ScaleStep},
 };
 use soak_limits::clock;
-use soak_net::cluster::{access::Permission, error::Class};
+use soak_net::cluster::error::Class;
 use soak_plan::{StepObservation, StepResult};
 
 /// Evaluates the number of replicas, which can be a number or a string.
@@ -112,14 +111,6 @@ impl StepKind for ScaleStep {
 
     fn object_ref(&self, ctx: &StepContext<'_>) -> Option<ResourceRef> {
         render_reference(ctx, &self.object_ref).ok()
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        let mut permissions = vec![access.object_permission("patch").with_subresource("scale")];
-        if self.wait {
-            permissions.extend(access.permissions(&["list", "watch"]));
-        }
-        permissions
     }
 }
 

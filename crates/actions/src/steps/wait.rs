@@ -6,14 +6,13 @@ use super::{
     StepKind,
     context::{StartedStep, StepContext, StepHandle, failed_request, running},
     objects::object::{ObjectError, WatchedObject, evaluate_conditions, render_reference, watched_object},
-    preflight::permissions::ObjectAccess,
 };
 use soak_api::{
     Reason,
     spec::step::{ResourceRef, WaitStep},
 };
 use soak_limits::clock;
-use soak_net::cluster::{access::Permission, error::Class};
+use soak_net::cluster::error::Class;
 use soak_plan::{StepObservation, StepResult, protocol::observations::CATCH_UP_TIME};
 
 /// Result of a failed request. The controller repeats the request.
@@ -69,10 +68,6 @@ impl StepKind for WaitStep {
 
     fn object_ref(&self, ctx: &StepContext<'_>) -> Option<ResourceRef> {
         render_reference(ctx, &self.object_ref).ok()
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        access.permissions(&["list", "watch"])
     }
 }
 

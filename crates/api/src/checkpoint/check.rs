@@ -41,6 +41,11 @@ pub struct Evidence {
     pub metric: String,
     /// Statistic that was checked. Unset for a coverage condition.
     pub statistic: Option<Statistic>,
+    /// Unit of the numbers, such as `s`, or `B` for bytes. Empty for plain numbers.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub unit: String,
+    /// Pod or time series with the worst growth. Only set for the statistic `GrowthPerHour`.
+    pub subject: Option<String>,
     /// Value of the statistic, or number of cycles in which the coverage condition was true. Unset if there are too few samples.
     pub value: Option<f64>,
     /// Lower end of the confidence interval. Unset if there are too few samples.

@@ -20,6 +20,9 @@ pub const MAX_FAULT_WINDOWS: usize = 64;
 pub struct LoadResults {
     /// Requests by name.
     pub requests: BTreeMap<String, Tally>,
+    /// Number of failed requests by phase.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub failures_by_phase: BTreeMap<String, u64>,
     /// Number of requests, or of iterations of a script, that were started.
     pub started: u64,
     /// Number of those that were due but never started.
@@ -44,6 +47,9 @@ impl LoadResults {
         for (name, tally) in &other.requests {
             self.requests.entry(name.clone()).or_default().merge(tally);
         }
+        for (phase, failures) in &other.failures_by_phase {
+            self.add_failures(phase, *failures);
+        }
         for (total, added) in [
             (&mut self.started, other.started),
             (&mut self.dropped, other.dropped),
@@ -56,6 +62,12 @@ impl LoadResults {
             *total = total.saturating_add(added);
         }
         self.last_error = other.last_error.clone().or(self.last_error.take());
+    }
+
+    /// Counts requests that failed during a phase.
+    pub fn add_failures(&mut self, phase: &str, failures: u64) {
+        let total = self.failures_by_phase.entry(phase.to_owned()).or_default();
+        *total = total.saturating_add(failures);
     }
 
     /// Returns the sum of all requests.

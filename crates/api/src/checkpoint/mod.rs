@@ -12,7 +12,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Condition;
-use crate::{Reason, records::SuccessRate, spec::step::DeleteAfter, status::condition::unobserved};
+use crate::{
+    Reason,
+    records::{CycleHistory, SuccessRate},
+    spec::step::DeleteAfter,
+    status::condition::unobserved,
+};
 
 mod check;
 mod cluster;
@@ -315,6 +320,9 @@ pub struct RunState {
     /// Distributions of durations and numeric outputs over all cycles.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub metrics: Vec<Metric>,
+    /// Outcomes and faults of all cycles.
+    #[serde(skip_serializing_if = "CycleHistory::is_empty")]
+    pub history: CycleHistory,
     /// State of checks and coverage conditions.
     pub checks: Option<Box<ChecksState>>,
     /// Stored records of the run attempt.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Outcome, is_zero, section::SectionKind};
 use crate::Reason;
+use soak_analysis::Series;
 
 /// Number of cycles by outcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -62,6 +63,21 @@ pub struct Metric {
     pub name: String,
     /// Sketch of the distribution, encoded as a string.
     pub sketch: String,
+    /// Mean of each cycle over time, encoded as a string.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub series: String,
+}
+
+impl Metric {
+    /// Number of time intervals of the series.
+    const BUCKETS: usize = 24;
+
+    /// Returns the series. One that can't be parsed starts again.
+    pub fn series(&self) -> Series {
+        Series::from_text(&self.series, Self::BUCKETS)
+            .filter(|it| !it.is_empty())
+            .unwrap_or_else(|| Series::new(Self::BUCKETS, 1_000))
+    }
 }
 
 /// Identifies the record of a section within a run attempt.

@@ -1,7 +1,7 @@
 //! Truncates records that are too long (S11).
 //!
 //! Details are removed in ascending order of importance: samples of monitors, histograms of single requests and snapshots, names of artifacts, logs of successful steps,
-//! other logs, commands, long messages, outputs, earlier attempts, and finally steps and phases. The rest always fits, so each record can
+//! other logs, commands and evidence, long messages, outputs, earlier attempts, and finally steps and phases. The rest always fits, so each record can
 //! be stored and each run can end.
 
 use serde::Serialize;
@@ -112,13 +112,19 @@ impl Truncate for CycleRecord {
                     artifacts.skipped_files.truncate(count);
                 }
             }
-            Cut::Containers => steps(self).for_each(|step| step.container = None),
+            Cut::Containers => {
+                steps(self).for_each(|step| step.container = None);
+                self.evidence = None;
+            }
             Cut::LogsOfSuccess(bytes) => {
                 for step in steps(self).filter(|step| step.outcome == Some(Outcome::Succeeded)) {
                     shorten_log(step, bytes);
                 }
             }
-            Cut::Logs(bytes) => steps(self).for_each(|step| shorten_log(step, bytes)),
+            Cut::Logs(bytes) => {
+                steps(self).for_each(|step| shorten_log(step, bytes));
+                self.evidence.iter_mut().for_each(|evidence| evidence.shorten_logs(bytes));
+            }
             Cut::Messages(bytes) => {
                 let failures = self.phases.iter_mut().filter_map(|phase| phase.failure.as_mut());
                 failures.chain(self.failure.as_mut()).for_each(|failure| shorten(&mut failure.message, bytes));
@@ -169,6 +175,7 @@ impl Truncate for SummaryRecord {
         self.monitors.iter_mut().for_each(forget_samples);
         self.snapshots.iter_mut().for_each(forget_objects);
         self.provenance.iter_mut().for_each(|manifest| manifest.spec = None);
+        self.evidence.iter_mut().for_each(|evidence| evidence.shorten_logs(bytes));
         shorten(&mut self.verdict.message, bytes);
         let sections = self.setup.iter_mut().chain(&mut self.cleanup);
         sections
@@ -179,7 +186,8 @@ impl Truncate for SummaryRecord {
         if number == 3 {
             self.metrics.clear();
             self.snapshots.clear();
-            self.provenance = None;
+            (self.provenance, self.evidence) = (None, None);
+            self.history.faults.clear();
             self.alerts.clear();
             self.monitors.clear();
             self.loads.clear();

@@ -5,16 +5,17 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
-    LoadRecord, SummaryRecord, Verdict,
+    LoadRecord, MetricSummary, SummaryRecord, Verdict,
     record::{CycleRecord, CycleSchema, Environment, LogRecord, PhaseRecord, RunRef, StepRecord},
 };
 use crate::{
     checkpoint::{
-        FailedPods, Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, RunState, SectionKind, SectionStatus,
-        StepState, StepStatus,
+        FailedPods, Failure, Metric, Outcome, OutputValue, PhaseStatus, PreviousAttempt, RunState, SectionKind,
+        SectionStatus, StepState, StepStatus,
     },
     text::cut,
 };
+use soak_analysis::{Sketch, load::Histogram};
 
 /// Maximum length of names and reasons in a record, in bytes. All names that Kubernetes accepts fit.
 const WORD: usize = 253;
@@ -49,6 +50,7 @@ impl CycleRecord {
             environment: environment.clone(),
             phases: phases.iter().map(|phase| phase_record(phase, logs)).collect(),
             snapshot: None,
+            evidence: None,
             alerts: Vec::new(),
             monitors: Vec::new(),
             loads: loads.clone().unwrap_or_default(),
@@ -217,7 +219,13 @@ fn failure_record(failure: &Failure) -> Failure {
 
 fn failed_pod_log(pods: &FailedPods) -> Option<LogRecord> {
     let FailedPods { failures: _, log, is_log_truncated } = pods;
-    let record = LogRecord { text: log.clone(), truncated: *is_log_truncated, bytes: log.len() as u64, file: None };
+    let record = LogRecord {
+        text: log.clone(),
+        truncated: *is_log_truncated,
+        bytes: log.len() as u64,
+        file: None,
+        may_be_rotated: false,
+    };
     (!log.is_empty()).then_some(record)
 }
 
@@ -229,6 +237,9 @@ fn seconds(span: TimeDelta) -> f64 {
 impl SummaryRecord {
     /// Creates the part of a summary that the status of a run contains. The run can still be active.
     pub fn from_status(run: RunRef, status: &RunState) -> Self {
+        let loads: Vec<LoadRecord> = status.loads.iter().map(LoadRecord::for_summary).collect();
+        let requests = loads.iter().flat_map(LoadRecord::metrics);
+        let latencies = requests.filter_map(|(name, it)| latency_summary(&name, &it.latency));
         Self {
             run,
             verdict: Verdict { phase: status.phase, reason: status.reason.clone(), message: status.message.clone() },
@@ -238,10 +249,48 @@ impl SummaryRecord {
             success_rate: status.success,
             role_swaps: status.role_swaps,
             checks: status.check_results().to_vec(),
-            loads: status.loads.iter().map(LoadRecord::for_summary).collect(),
+            metrics: status.metrics.iter().filter_map(metric_summary).chain(latencies).collect(),
+            history: status.history.clone(),
+            loads,
             ..Self::default()
         }
     }
+}
+
+fn metric_summary(metric: &Metric) -> Option<MetricSummary> {
+    let sketch: Sketch = metric.sketch.parse().ok()?;
+    Some(MetricSummary {
+        name: metric.name.clone(),
+        count: sketch.count(),
+        mean: sketch.mean()?,
+        min: sketch.min()?,
+        max: sketch.max()?,
+        p50: sketch.quantile(0.5)?,
+        p90: sketch.quantile(0.9)?,
+        p95: sketch.quantile(0.95)?,
+        p99: sketch.quantile(0.99)?,
+        relative_error: sketch.relative_error(),
+        series: Some(metric.series()).filter(|series| !series.is_empty()).map(|series| (&series).into()),
+    })
+}
+
+fn latency_summary(requests: &str, latency: &Histogram) -> Option<MetricSummary> {
+    let [min, p50, p90, p95, p99, max] =
+        [0.0, 0.5, 0.9, 0.95, 0.99, 1.0].map(|q| latency.quantile(q).unwrap_or_default());
+    let (name, count, mean) = (format!("{requests}.latency"), latency.count(), latency.mean()?);
+    Some(MetricSummary {
+        name,
+        count,
+        mean,
+        min,
+        max,
+        p50,
+        p90,
+        p95,
+        p99,
+        relative_error: Histogram::ERROR,
+        series: None,
+    })
 }
 
 #[cfg(test)]
@@ -253,7 +302,7 @@ mod tests {
     fn record() -> CycleRecord {
         let logs = BTreeMap::from([(
             "switchover-load-c12-a".to_owned(),
-            LogRecord { text: "done\n".into(), truncated: true, bytes: 70_000, file: None },
+            LogRecord { text: "done\n".into(), truncated: true, bytes: 70_000, file: None, may_be_rotated: false },
         )]);
         CycleRecord::from_status(&run(), &section(), &logs, &environment())
     }

@@ -130,6 +130,9 @@ pub struct LoadRecord {
     pub total: RequestsRecord,
     /// Results by the name of the request.
     pub by_name: BTreeMap<String, RequestsRecord>,
+    /// Number of failed requests by the phase in which they failed. Failures between two cycles are not included.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub failures_by_phase: BTreeMap<String, u64>,
     /// Share of the requested load that was sent and reported, from 0 to 1.
     pub share: f64,
     /// Number of requests, or of iterations of a script, that were due but never started.
@@ -161,6 +164,7 @@ impl LoadRecord {
             seconds: results.seconds(load.workers),
             total: (&results.total()).into(),
             by_name: results.requests.iter().map(|(name, tally)| (name.clone(), tally.into())).collect(),
+            failures_by_phase: results.failures_by_phase.clone(),
             share: results.share(),
             dropped: results.dropped,
             late: results.late,

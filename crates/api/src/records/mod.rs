@@ -5,7 +5,9 @@
 //! This folder may use the checkpoint, from which records are created.
 
 mod bound;
+mod evidence;
 mod from_status;
+mod history;
 mod index;
 mod load;
 mod measurements;
@@ -21,6 +23,8 @@ pub mod samples;
 #[cfg(test)]
 mod text_tests;
 
+pub use evidence::{EventRecord, EvidenceRecord, MatchedLine, PodContainerRecord, PodRecord};
+pub use history::{CycleHistory, FaultCounts, Period};
 pub use index::{Index, IndexSchema, IndexedFile};
 pub use load::{FaultImpact, Figures, LoadRecord, PointRecord, RequestsRecord};
 pub use measurements::Measurement;

@@ -6,10 +6,12 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::MatchedLine;
 use crate::{
     checkpoint::{Alert, AlertState, PodUsage},
     spec::monitor::{AlertPolicy, Severity},
 };
+use soak_analysis::{Bucket, Series};
 
 /// Alert that fired.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -81,13 +83,21 @@ pub struct SeriesRecord {
     pub buckets: Vec<BucketRecord>,
 }
 
+impl From<&Series> for SeriesRecord {
+    fn from(series: &Series) -> Self {
+        let width = i64::try_from(series.width()).unwrap_or(i64::MAX);
+        let record = |it: &Bucket| (it.index.saturating_mul(width), it.count, it.min, it.mean, it.max);
+        Self { width_milliseconds: series.width(), buckets: series.buckets().iter().map(record).collect() }
+    }
+}
+
 /// Samples of a monitor.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MonitorRecord {
     /// Name of the monitor.
     pub name: String,
-    /// Source of the samples: `resource`, `podHealth`, `podUsage`, `promql` or `http`.
+    /// Source of the samples: `resource`, `podHealth`, `podUsage`, `podLogs`, `promql` or `http`.
     pub kind: String,
     /// Number of samples.
     pub samples: u64,
@@ -104,4 +114,7 @@ pub struct MonitorRecord {
     /// Samples of single time series or objects, by their names. Set for `promql` monitors and for monitors whose growth is checked.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub series: BTreeMap<String, SeriesRecord>,
+    /// First five lines that matched a pattern of a `podLogs` monitor.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lines: Vec<MatchedLine>,
 }

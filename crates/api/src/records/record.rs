@@ -7,6 +7,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
 use super::{
+    EvidenceRecord,
     load::LoadRecord,
     monitor::{AlertRecord, MonitorRecord},
     provenance::Snapshot,
@@ -74,8 +75,11 @@ pub struct Environment {
 pub struct LogRecord {
     /// Last lines of the log.
     pub text: String,
-    /// Whether earlier lines are missing.
+    /// Whether earlier lines are missing, or can be missing.
     pub truncated: bool,
+    /// Whether the first line on the node is so late that the node may have rotated earlier ones away.
+    #[serde(default, rename = "mayBeRotated", skip_serializing_if = "std::ops::Not::not")]
+    pub may_be_rotated: bool,
     /// Length of the log in bytes, as far as it was read.
     pub bytes: u64,
     /// Path of the complete log in the object store, relative to the directory of the run attempt. The file is compressed with gzip.
@@ -286,6 +290,8 @@ pub struct CycleRecord {
     pub phases: Vec<PhaseRecord>,
     /// State of the objects in `spec.snapshots` after the section failed.
     pub snapshot: Option<Snapshot>,
+    /// State of the pods in `spec.evidence` if the section did not succeed, a request failed, or a line of a log matched.
+    pub evidence: Option<EvidenceRecord>,
     /// Alerts that fired during the section, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alerts: Vec<AlertRecord>,

@@ -124,7 +124,13 @@ pub fn section() -> SectionStatus {
 pub fn record() -> CycleRecord {
     let logs = BTreeMap::from([(
         "switchover-load-c12-a".to_owned(),
-        LogRecord { text: "warming up\n812.5 requests/s\n".into(), truncated: false, bytes: 29, file: None },
+        LogRecord {
+            text: "warming up\n812.5 requests/s\n".into(),
+            truncated: false,
+            bytes: 29,
+            file: None,
+            may_be_rotated: false,
+        },
     )]);
     CycleRecord::from_status(&run(), &section(), &logs, &environment())
 }
@@ -153,6 +159,7 @@ pub fn summary() -> SummaryRecord {
                 p95: 75.0,
                 p99: 80.0,
                 relative_error: 0.01,
+                series: None,
             },
             MetricSummary { name: "phases.unseen".into(), mean: f64::NAN, ..MetricSummary::default() },
         ],

@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
+    CycleHistory, EvidenceRecord, SeriesRecord,
     load::LoadRecord,
     monitor::{AlertRecord, MonitorRecord},
     provenance::{Provenance, Snapshot},
@@ -72,6 +73,9 @@ pub struct MetricSummary {
     pub p99: f64,
     /// Maximum relative error of the percentiles.
     pub relative_error: f64,
+    /// Mean of each cycle over the whole run, in up to 24 time intervals. Unset for the latency of a load.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub series: Option<SeriesRecord>,
 }
 
 impl MetricSummary {
@@ -125,6 +129,11 @@ pub struct SummaryRecord {
     pub checks: Vec<CheckResult>,
     /// Last ten cycles, oldest first.
     pub recent_cycles: Vec<CycleSummary>,
+    /// Outcomes and faults of all cycles.
+    #[serde(default, skip_serializing_if = "CycleHistory::is_empty")]
+    pub history: CycleHistory,
+    /// State of the pods in `spec.evidence` at the end of a failed run.
+    pub evidence: Option<EvidenceRecord>,
     /// Result of the setup. Unset if the run has none.
     pub setup: Option<SectionSummary>,
     /// Result of the cleanup. Unset if the run has none.

@@ -187,7 +187,13 @@ fn built(shape: &SectionShape) -> CycleRecord {
         let pod = format!("{}{index:03}", "p".repeat(60));
         logs.insert(
             pod.clone(),
-            LogRecord { text: text(step_shape.unit, step_shape.log), truncated: true, bytes: u64::MAX, file: None },
+            LogRecord {
+                text: text(step_shape.unit, step_shape.log),
+                truncated: true,
+                bytes: u64::MAX,
+                file: None,
+                may_be_rotated: false,
+            },
         );
         steps.push(step(step_shape, pod));
     }

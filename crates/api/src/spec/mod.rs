@@ -5,6 +5,7 @@
 pub mod cluster;
 pub mod connection;
 pub mod criteria;
+pub mod evidence;
 pub mod failureinjection;
 pub mod fault;
 pub mod fields;

@@ -76,7 +76,7 @@ pub struct AlertRule {
     #[schemars(length(min = 1, max = 40), regex(pattern = "^[A-Za-z]([-A-Za-z0-9]*[A-Za-z0-9])?$"))]
     pub name: String,
     /// CEL condition under which the alert fires. It can read the sample as `value`, and the data of the monitor as `object` (`resource`),
-    /// `pod` (`podHealth`), `usage` (`podUsage`), `labels` (`promql`) or `response` (`http`).
+    /// `pod` (`podHealth`), `usage` (`podUsage`), `log` (`podLogs`), `labels` (`promql`) or `response` (`http`).
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub when: String,
     /// Time for which `when` must be true before the alert fires. Defaults to 0s.
@@ -149,6 +149,34 @@ pub struct PodUsageMonitor {
     pub selector: LabelSelector,
 }
 
+/// Monitor for lines in the logs of pods. Its default alert is `LogMatched`.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PodLogsMonitor {
+    /// Namespace of the pods. Defaults to the namespace of the run.
+    #[schemars(length(max = 1024))]
+    pub namespace: Option<String>,
+    /// Label selector for the pods. Defaults to all pods.
+    #[serde(default, skip_serializing_if = "selector::is_empty")]
+    #[schemars(schema_with = "selector::schema")]
+    pub selector: LabelSelector,
+    /// Name of the container whose log is read. Defaults to all containers.
+    #[schemars(length(max = 1024))]
+    pub container: Option<String>,
+    /// Regular expressions, such as `panic` or `(?i)data race`. A line matches if it contains a match of one of them.
+    #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 256)))]
+    pub patterns: Vec<String>,
+    /// Regular expressions for lines that never match.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 256)))]
+    pub ignore: Vec<String>,
+    /// Effect of the default alert on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own
+    /// `alerts`.
+    #[serde(default)]
+    pub policy: AlertPolicy,
+}
+
 /// Monitor for the result of a Prometheus query.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
@@ -197,18 +225,18 @@ pub struct HttpMonitor {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
-    "[has(self.resource), has(self.podHealth), has(self.podUsage), has(self.promql), has(self.http)].exists_one(it, it)",
-    "exactly one of resource, podHealth, podUsage, promql and http is required"
+    "[has(self.resource), has(self.podHealth), has(self.podUsage), has(self.podLogs), has(self.promql), has(self.http)].exists_one(it, it)",
+    "exactly one of resource, podHealth, podUsage, podLogs, promql and http is required"
 ))]
 #[x_kube(validation = (
-    "!has(self.cluster) || has(self.resource) || has(self.podHealth) || has(self.podUsage) || has(self.http) && has(self.http.service)",
-    "cluster requires resource, podHealth, podUsage or http.service"
+    "!has(self.cluster) || has(self.resource) || has(self.podHealth) || has(self.podUsage) || has(self.podLogs) || has(self.http) && has(self.http.service)",
+    "cluster requires resource, podHealth, podUsage, podLogs or http.service"
 ))]
 pub struct Monitor {
     /// Name of the monitor.
     #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
-    /// Role or cluster that is monitored. Only for `resource`, `podHealth`, `podUsage` and `http.service`. Defaults to the operator's cluster.
+    /// Role or cluster that is monitored. Only for `resource`, `podHealth`, `podUsage`, `podLogs` and `http.service`. Defaults to the operator's cluster.
     #[schemars(length(max = 40))]
     pub cluster: Option<String>,
     /// Interval between two samples, at least 1s. Defaults to 15s.
@@ -221,17 +249,20 @@ pub struct Monitor {
     pub pod_health: Option<PodHealthMonitor>,
     /// Pods whose CPU, memory and disk usage is monitored, without Prometheus.
     pub pod_usage: Option<PodUsageMonitor>,
+    /// Pods whose logs are searched for patterns. The records keep the first matching lines. If `alerts` is unset, the alert `LogMatched`
+    /// fires at each match.
+    pub pod_logs: Option<PodLogsMonitor>,
     /// Prometheus query whose result is monitored.
     pub promql: Option<PromqlMonitor>,
     /// HTTP request whose response is monitored. If `alerts` is unset, the alert `Unavailable` fires if there is no response, or if its
     /// status is 400 or higher.
     pub http: Option<HttpMonitor>,
     /// CEL expression for the sample, which must be a number or a boolean. The default depends on the source: 1 for each object, the number
-    /// of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`), the value of a time series, or the response time in
+    /// of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`), its new matching lines (`podLogs`), the value of a time series, or the response time in
     /// milliseconds.
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub value: Option<String>,
-    /// Alert rules. If unset, `podHealth` and `http` have default rules.
+    /// Alert rules. If unset, `podHealth`, `podLogs` and `http` have default rules.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MAX_RULES))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]

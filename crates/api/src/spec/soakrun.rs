@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     cluster::{ClusterSpec, MAX_CLUSTERS, MutexSpec, RoleSwapPolicy},
     criteria::Criteria,
+    evidence::EvidenceSpec,
     load::{Load, MAX_LOADS},
     monitor::{MAX_MONITORS, Monitor, ResourceMonitor},
     notifications::Notifications,
@@ -293,6 +294,8 @@ pub struct SoakRunSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub snapshots: Vec<ResourceMonitor>,
+    /// Pods of the system under test whose logs, events and states are recorded after a failure.
+    pub evidence: Option<EvidenceSpec>,
     /// Seed for random choices. Runs with the same seed make the same choices. Defaults to a value derived from the run's UID.
     #[schemars(range(max = 9_007_199_254_740_991u64))]
     pub seed: Option<u64>,

@@ -20,7 +20,7 @@ use super::Context;
 use soak_analysis::load::{MAX_NAMES, OTHER, Tally};
 use soak_api::{
     Reason, RunState,
-    checkpoint::{Activation, LoadResults, LoadStatus, Slot, StepState},
+    checkpoint::{Activation, LoadResults, LoadStatus, PhaseStatus, Slot, StepState},
 };
 use soak_expr::Condition;
 use soak_plan::{
@@ -71,6 +71,8 @@ struct Decision<'a, 'c> {
     added: LoadResults,
     /// Faults that have started in the current section.
     faults: &'a [impact::Fault],
+    /// Phases that have started in the current section.
+    phases: &'a [PhaseStatus],
     /// Number of further request names that the run can have.
     free_names: usize,
     context: &'a mut Context<'c>,
@@ -140,6 +142,7 @@ fn advance_load<'a>(
         activation: &mut activation,
         added,
         faults: &faults,
+        phases: status.current_section.as_ref().map_or(&[], |section| &section.phases),
         free_names,
         context,
     };

@@ -117,6 +117,7 @@ impl Decision<'_, '_> {
                 self.add_requests(OTHER, &Tally { requests, failures, causes, ..Tally::default() });
             }
             self.add_results(tick);
+            self.add_failures_to_phase(tick, point.tally.failures);
             impact::add(self.load, self.faults, &point, tick.failing);
         }
         self.load.recent.discard_until(tick.until - RECENT);
@@ -147,6 +148,14 @@ impl Decision<'_, '_> {
         self.load.thresholds.retain(|metric, _| tick.thresholds.is_empty() || tick.thresholds.contains_key(metric));
         for (metric, threshold) in &tick.thresholds {
             self.load.thresholds.entry(metric.clone()).or_default().merge(threshold);
+        }
+    }
+
+    fn add_failures_to_phase(&mut self, tick: &Tick, failures: u64) {
+        let at = tick.failing.map_or(tick.until, |(first, _)| first);
+        let phase = self.phases.iter().rfind(|phase| phase.first_started_at.timestamp_millis() <= at);
+        if let Some(phase) = phase.filter(|_| failures > 0) {
+            self.added.add_failures(&phase.name, failures);
         }
     }
 

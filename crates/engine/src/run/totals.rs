@@ -7,6 +7,7 @@ use crate::{
     run::hold,
     verdict::{self, checks},
 };
+use chrono::{DateTime, Utc};
 use soak_analysis::Sketch;
 use soak_api::{
     Reason, RunState,
@@ -100,11 +101,14 @@ fn add_cycle(plan: &Plan, section: &SectionStatus, outcome: Outcome, status: &mu
     status.last_outputs = numeric_outputs(section).take(MAX_LAST_OUTPUTS).collect();
     // The intervals take too long to compute them in each decision.
     verdict::update_success_rate(plan, status);
-    let measurements = measure(section);
+    // Reports get the same measurements from the stored record.
+    let record = CycleRecord::from_status(&RunRef::default(), section, &BTreeMap::new(), &Environment::default());
+    let measurements = record.measurements();
+    status.history.add(&record);
     // The status of each load has its latencies, with a higher precision.
     let is_latency = |metric: &str| metric.starts_with("loads.") && metric.ends_with(".latency");
     let summarized = measurements.iter().filter(|it| !it.values.is_empty() && !is_latency(&it.metric));
-    summarized.for_each(|it| record_metric(status, it));
+    summarized.for_each(|it| record_metric(status, it, section.started_at));
     faults::count_tested(plan, section, status);
     checks::add_cycle(plan, section, &measurements, status, context);
     roles::swap_roles(plan, outcome, status, context);
@@ -129,22 +133,22 @@ fn numeric_outputs(cycle: &SectionStatus) -> impl Iterator<Item = (String, f64)>
     })
 }
 
-/// Returns the measurements of a finished cycle. They come from its record, so that reports have the same ones.
-fn measure(cycle: &SectionStatus) -> Vec<Measurement> {
-    CycleRecord::from_status(&RunRef::default(), cycle, &BTreeMap::new(), &Environment::default()).measurements()
-}
-
-fn record_metric(status: &mut RunState, Measurement { metric: name, values, .. }: &Measurement) {
-    let name = text::cut(name, 160);
+fn record_metric(status: &mut RunState, measurement: &Measurement, at: DateTime<Utc>) {
+    let name = text::cut(&measurement.metric, 160);
     let metric = match status.metrics.iter().position(|metric| metric.name == name) {
         Some(index) => &mut status.metrics[index],
-        None if status.metrics.len() < MAX_METRICS => status.metrics.push_mut(Metric { name, sketch: String::new() }),
+        None if status.metrics.len() < MAX_METRICS => {
+            status.metrics.push_mut(Metric { name, sketch: String::new(), series: String::new() })
+        }
         None => return,
     };
     // A sketch that can't be parsed starts again. The records of the cycles still have all values.
     let mut sketch: Sketch = metric.sketch.parse().unwrap_or_default();
-    sketch.merge(&values.iter().copied().collect());
+    sketch.merge(&measurement.values.iter().copied().collect());
     metric.sketch = sketch.to_string();
+    let mut series = metric.series();
+    series.record(at.timestamp_millis(), measurement.mean().unwrap_or_default());
+    metric.series = series.to_text();
 }
 
 /// Requests the deletion of records that exceed the retention. An object store keeps all records.

@@ -5,7 +5,10 @@ use std::{convert::Infallible, ffi::OsString, path::PathBuf};
 use clap::{Args, Parser, Subcommand};
 
 use super::{get, start};
-use crate::output::print::DataFormat;
+use crate::{
+    init::{Shape, WorkloadRef},
+    output::print::DataFormat,
+};
 use soak_api::Duration;
 
 const EXIT_CODES: &str = "Exit codes:
@@ -55,13 +58,15 @@ pub(super) enum Command {
         /// Same as FILES, as in kubectl.
         #[arg(short, long, value_name = "FILE")]
         filename: Vec<PathBuf>,
-        /// Also list the permissions that the service account needs for each step and fault.
+        /// Also print the service accounts and roles that the objects need. With --output, list the permissions of each field.
         #[arg(long)]
         permissions: bool,
         /// Format of the result. By default, each problem is one line.
         #[arg(short, long, value_enum, value_name = "FORMAT")]
         output: Option<DataFormat>,
     },
+    /// Print the service account, the smallest roles and the bindings that runs, templates, schedules and injections need.
+    Rbac(RbacOptions),
     /// Print the script with which kubectl completes commands, options and names. Save it as the executable file `kubectl_complete-soak` in a
     /// directory of your PATH.
     Completion,
@@ -76,6 +81,8 @@ pub(super) enum Command {
 /// Commands that need a cluster.
 #[derive(Debug, Subcommand)]
 pub(super) enum ClusterCommand {
+    /// Print a soak for a Deployment, StatefulSet or DaemonSet, with its service account and roles. It changes nothing in the cluster.
+    Init(InitOptions),
     /// Start a run from a template or a file.
     Run {
         /// Name of the template.
@@ -132,7 +139,8 @@ pub(super) enum ClusterCommand {
         #[arg(long, value_name = "DIR")]
         report: Option<PathBuf>,
     },
-    /// Print the logs of steps. While a run is active, these are the logs of its running pods. Afterwards, they come from the records.
+    /// Print the logs of steps. While a run is active, these are the logs of its running pods. Afterwards, they come from the records, together
+    /// with the logs, events and states of the pods in `spec.evidence`.
     Logs(LogOptions),
     /// List the Kubernetes events of a run, and of its pods and injections, or print its run log.
     Events {
@@ -146,7 +154,7 @@ pub(super) enum ClusterCommand {
         #[arg(long, requires = "json")]
         attempt: Option<u32>,
     },
-    /// Find out why runs don't start: check the operator, permissions, nodes, quotas, webhooks, images and schedules.
+    /// Find out why runs don't start: check the operator, your permissions and those of the runs, nodes, quotas, webhooks, images and schedules.
     Doctor {
         /// Name of the run. By default, the active runs and the latest run of the namespace are checked.
         #[arg(value_parser = parse_run)]
@@ -222,10 +230,10 @@ pub(super) enum ClusterCommand {
     },
     /// Compare the metrics of two runs.
     Compare {
-        /// Name of the earlier run.
+        /// Name of the earlier run, or NAMESPACE/NAME for a run in another namespace.
         #[arg(value_parser = parse_run)]
         before: String,
-        /// Name of the later run.
+        /// Name of the later run, or NAMESPACE/NAME.
         #[arg(value_parser = parse_run)]
         after: String,
         /// Print JSON instead of a table.
@@ -270,6 +278,32 @@ pub(super) enum ClusterCommand {
     Debug(DebugCommand),
 }
 
+/// Options of `init`.
+#[derive(Debug, Args)]
+pub(super) struct InitOptions {
+    /// Workload as KIND/NAME, such as deployment/shop, statefulset/db or daemonset/agent.
+    pub(super) workload: WorkloadRef,
+    #[command(flatten)]
+    pub(super) shape: Shape,
+}
+
+/// Options of `rbac`.
+#[derive(Debug, Args)]
+pub(super) struct RbacOptions {
+    /// YAML or JSON files, directories with such files, or - for standard input.
+    #[arg(required_unless_present = "filename")]
+    pub(super) files: Vec<PathBuf>,
+    /// Same as FILES, as in kubectl.
+    #[arg(short, long, value_name = "FILE")]
+    pub(super) filename: Vec<PathBuf>,
+    /// Service account for a template that no run in the files uses.
+    #[arg(long, value_name = "NAME", default_value = "soak")]
+    pub(super) service_account: String,
+    /// Parameter for a template that no run in the files uses. Can be repeated.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = start::parse_parameter)]
+    pub(super) set: Vec<(String, String)>,
+}
+
 /// Options of `logs`.
 #[derive(Debug, Args)]
 pub(super) struct LogOptions {
@@ -281,7 +315,7 @@ pub(super) struct LogOptions {
     /// Print new lines until the run has finished.
     #[arg(short, long, conflicts_with_all = ["failed", "cycle", "attempt"])]
     pub(super) follow: bool,
-    /// Print the recorded logs of failed steps.
+    /// Print the recorded logs of failed steps, and the evidence of all failures.
     #[arg(long)]
     pub(super) failed: bool,
     /// Print the recorded logs of this cycle.

@@ -18,7 +18,11 @@ pub(super) async fn compare(
     json: bool,
     exit_code: bool,
 ) -> Result<ExitCode, CliError> {
-    let (old, new) = (read_records(cluster, &before, None).await?, read_records(cluster, &after, None).await?);
+    let read = async |run: &str| {
+        let (cluster, name) = cluster.locate(run);
+        read_records(&cluster, name, None).await
+    };
+    let (old, new) = (read(&before).await?, read(&after).await?);
     for (run, records) in [(&before, &old), (&after, &new)] {
         warn_about_missing_records(records);
         warn_about_failed_cycles(run, records);

@@ -77,18 +77,23 @@ pub(super) async fn wait_for_verdict(
     report: Option<PathBuf>,
 ) -> Result<ExitCode, CliError> {
     let finished = wait::wait(cluster, run, timeout.map(Duration::as_std)).await;
-    if let Some(directory) = report {
-        match (read_report_records(cluster, run, None).await, &finished) {
-            (Ok(records), Ok(_)) => _ = write_report(&records, None, &directory)?,
-            // After a timeout, the report describes the cycles until now.
-            (Ok(records), Err(_)) => _ = write_report(&records, None, &directory),
-            // An outage of the store must not hide the verdict.
-            (Err(error), Ok(run)) => {
+    let records = match (&finished, &report) {
+        (Err(_), None) => None,
+        (Err(_), Some(_)) => read_report_records(cluster, run, None).await.ok(),
+        // An outage of the store must not hide the verdict.
+        (Ok(finished), _) => Some(read_report_records(cluster, run, None).await.unwrap_or_else(|error| {
+            if report.is_some() {
                 warn(format_args!("warning: the report contains no cycles: failed to read the records: {error}"));
-                write_report(&records_from_status(cluster, run), None, &directory)?;
             }
-            (Err(_), Err(_)) => {}
-        }
+            records_from_status(cluster, finished)
+        })),
+    };
+    match (records, report) {
+        (Some(records), Some(directory)) if finished.is_ok() => _ = write_report(&records, None, &directory)?,
+        // After a timeout, the report describes the cycles until now.
+        (Some(records), Some(directory)) => _ = write_report(&records, None, &directory),
+        (Some(records), None) => print_cause(&report::create_report(&records, None)),
+        (None, _) => {}
     }
     Ok(ExitCode::from(verdict_code(&finished?.status.unwrap_or_default())))
 }
@@ -117,10 +122,12 @@ pub(super) fn write_report(
         fs::write(&path, content).map_err(failed(path.clone()))?;
         print(&format!("{}\n", path.display()))?;
     }
-    // The summary of a run that failed outside of its cycles can look like a success.
-    let has_succeeded = report::has_succeeded(&report);
-    let summary = if has_succeeded { &report.summary } else { &report.verdict.message };
-    warn(format_args!("{}: {summary}", report::format::verdict(report.verdict.phase)));
     report::format::missing_faults(&report).for_each(|warning| warn(format_args!("{warning}")));
-    Ok(has_succeeded)
+    print_cause(&report);
+    Ok(report::has_succeeded(&report))
+}
+
+/// Prints the first sentence of a report to standard error, so that scripts still find the progress and the paths on standard output.
+fn print_cause(report: &report::Report) {
+    warn(format_args!("{}: {}", report::format::verdict(report.verdict.phase), report.cause));
 }

@@ -1,6 +1,10 @@
 //! Diagnosis of runs that don't start. It changes nothing in the cluster, and needs no working operator.
 
-use std::{fmt::Write, process::ExitCode};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write,
+    process::ExitCode,
+};
 
 use anstyle::AnsiColor;
 use k8s_openapi::api::{
@@ -18,6 +22,7 @@ use super::{
     get::clean,
 };
 use crate::{
+    access::{self, Kinds},
     cluster::{Cluster, ClusterError, list},
     error::CliError,
     output::{
@@ -37,6 +42,7 @@ use soak_net::cluster::{
     access::{Permission, missing_permissions},
     error::{ApiFailure, Class},
 };
+use soak_plan::{Plan, permissions::Necessity};
 
 /// Label of the operator's Deployment and pods, which doesn't depend on the name of the release.
 const OPERATOR: &str = "app.kubernetes.io/part-of=soak-operator";
@@ -57,6 +63,8 @@ const START_FAILURES: [Reason; 7] = [
 enum State {
     Healthy,
     Problem,
+    /// Runs work, but with a restriction.
+    Warning,
     /// The check was not possible, for example without a permission.
     Unknown,
 }
@@ -103,6 +111,7 @@ pub async fn doctor(cluster: &Cluster, run: Option<&str>, format: Option<DataFor
         Ok(runs) => {
             checks.push(("operator", check_operator(cluster, &runs).await));
             checks.push(("permissions", check_permissions(cluster).await));
+            checks.push(("accounts", Box::pin(check_accounts(cluster, &runs)).await));
             checks.push(("nodes", check_nodes(cluster).await));
             checks.push(("quotas", check_quotas(cluster).await));
             checks.push(("admission", check_admission(cluster).await));
@@ -130,7 +139,7 @@ fn format_findings(findings: &[Finding]) -> String {
         let style = match state {
             State::Healthy => AnsiColor::Green.on_default(),
             State::Problem => AnsiColor::Red.on_default(),
-            State::Unknown => AnsiColor::Yellow.on_default(),
+            State::Warning | State::Unknown => AnsiColor::Yellow.on_default(),
         };
         // Writing to a string doesn't fail.
         let _ = writeln!(text, "{style}{state:?}{style:#}  {check:11}  {}", clean(message));
@@ -212,8 +221,17 @@ fn service_account(deployment: &Deployment) -> &str {
 /// Returns whether the service account of a Deployment has a permission.
 async fn is_allowed(cluster: &Cluster, deployment: &Deployment, access: Value) -> Result<bool, ClusterError> {
     let namespace = deployment.namespace().unwrap_or_default();
+    is_account_allowed(cluster, &namespace, service_account(deployment), access).await
+}
+
+async fn is_account_allowed(
+    cluster: &Cluster,
+    namespace: &str,
+    account: &str,
+    access: Value,
+) -> Result<bool, ClusterError> {
     let review = json!({"spec": {
-        "user": format!("system:serviceaccount:{namespace}:{}", service_account(deployment)),
+        "user": format!("system:serviceaccount:{namespace}:{account}"),
         "groups": ["system:authenticated", "system:serviceaccounts", format!("system:serviceaccounts:{namespace}")],
         "resourceAttributes": access,
     }});
@@ -230,7 +248,7 @@ fn waiting_cause(pod: &Pod) -> Option<String> {
     waiting.or_else(|| status.conditions.iter().flatten().find(|it| it.type_ == "PodScheduled")?.message.clone())
 }
 
-/// Checks the permissions of the user. The status of a run names those that its service account needs.
+/// Checks the permissions of the user.
 async fn check_permissions(cluster: &Cluster) -> Findings {
     let runs = ["create", "get", "list", "watch", "patch"].map(|verb| (verb, GROUP, "soakruns"));
     let records = ["get", "list"].map(|verb| (verb, "", "configmaps"));
@@ -241,6 +259,49 @@ async fn check_permissions(cluster: &Cluster) -> Findings {
     let problem = (!missing.is_empty())
         .then(|| Finding::problem(format!("You cannot {missing}"), "Ask for a Role with these permissions"));
     Ok(or_healthy(problem, "You can start runs and read their records"))
+}
+
+/// Checks the permissions of the service accounts of the current runs, on the operator's cluster.
+async fn check_accounts(cluster: &Cluster, runs: &[SoakRun]) -> Findings {
+    let (namespace, mut findings) = (cluster.namespace(), Vec::new());
+    for run in current_runs(runs) {
+        let run = cluster.resolve_run(run.clone()).await?;
+        // The check of the runs reports an invalid spec.
+        let Ok(plan) = Plan::parse(&run.spec) else { continue };
+        let mut requirements = access::run_requirements(&run.spec, &plan, namespace).known;
+        requirements.retain(|it| it.cluster.is_empty());
+        requirements.sort_by_key(|it| it.necessity);
+        let (kinds, account) =
+            (Kinds::discover(&cluster.client(), requirements.iter()).await, &run.spec.service_account_name);
+        let (mut checked, mut missing) = (BTreeSet::new(), BTreeMap::<_, Vec<String>>::new());
+        for requirement in &requirements {
+            for permission in
+                kinds.permissions(requirement, namespace).into_iter().filter(|it| checked.insert(it.clone()))
+            {
+                let Permission { verb, group, resource, subresource, namespace: scope, name } = &permission;
+                let access = json!({
+                    "verb": verb, "group": group, "resource": resource, "subresource": subresource, "namespace": scope, "name": name,
+                });
+                if !is_account_allowed(cluster, namespace, account, access).await? {
+                    missing.entry(requirement.necessity).or_default().push(permission.to_string());
+                }
+            }
+        }
+        findings.extend(missing.into_iter().map(|(necessity, permissions)| {
+            let name = run.name_any();
+            let message = format!(
+                "{name}: service account {account} cannot {}, so {}",
+                permissions.join(", "),
+                necessity.consequence()
+            );
+            let fix = format!(
+                "kubectl get soakrun {name} -n {namespace} -o yaml | kubectl soak rbac -f - | kubectl apply -f -"
+            );
+            let blocks = necessity == Necessity::Required && run.status.as_ref().is_none_or(|it| !it.phase.is_final());
+            Finding { state: if blocks { State::Problem } else { State::Warning }, ..Finding::problem(message, fix) }
+        }));
+    }
+    Ok(or_healthy(findings, "The service accounts of the runs have all permissions"))
 }
 
 async fn check_nodes(cluster: &Cluster) -> Findings {
@@ -312,17 +373,21 @@ async fn check_admission(cluster: &Cluster) -> Findings {
     Ok(vec![finding])
 }
 
-/// Checks the active runs and the latest one. Problems of earlier runs may no longer exist.
-fn check_runs(runs: &[SoakRun]) -> Vec<Finding> {
+/// Returns the active runs and the latest one. Problems of earlier runs may no longer exist.
+fn current_runs(runs: &[SoakRun]) -> impl Iterator<Item = &SoakRun> {
     let latest = runs.iter().filter_map(ResourceExt::creation_timestamp).max();
-    let is_current = |run: &&SoakRun| {
+    let is_current = move |run: &&SoakRun| {
         run.creation_timestamp() == latest
             || run
                 .status
                 .as_ref()
                 .is_none_or(|status| !status.phase.is_final() || status.rerun_token != run.spec.rerun_token)
     };
-    or_healthy(runs.iter().filter(is_current).filter_map(diagnose_run), "No run is blocked")
+    runs.iter().filter(is_current)
+}
+
+fn check_runs(runs: &[SoakRun]) -> Vec<Finding> {
+    or_healthy(current_runs(runs).filter_map(diagnose_run), "No run is blocked")
 }
 
 fn diagnose_run(run: &SoakRun) -> Option<Finding> {
@@ -341,7 +406,7 @@ fn diagnose_run(run: &SoakRun) -> Option<Finding> {
     }
     if let Some(cycle) = status.recent_cycles.last()
         && let Some((reason, message)) = cycle.failure()
-        && START_FAILURES.contains(&reason)
+        && (START_FAILURES.contains(&reason) || reason == Reason::Starting)
     {
         return Some(Finding::with_reason(&format!("{name}, cycle {}", cycle.number), &reason, message));
     }

@@ -19,7 +19,7 @@ use crate::{
     error::CliError,
     output::{
         print::{print, print_data, print_streamed, print_styled, warn},
-        screen::Screen,
+        screen::{self, Screen},
         table::format_table,
         text::{age, elapsed},
     },
@@ -189,7 +189,7 @@ async fn view(cluster: &Cluster, run: SoakRun) -> String {
     let injections = cluster.injections(&run.uid().unwrap_or_default()).await;
     // Without the resolved spec, only the phases that have not started are missing.
     let run = cluster.resolve_run(run.clone()).await.unwrap_or(run);
-    let text = format_run(&run, injections.as_deref().unwrap_or_default(), clock::now());
+    let text = format_run(&run, injections.as_deref().unwrap_or_default(), clock::now(), screen::width());
     match injections {
         Ok(_) => text,
         Err(error) => format!("{text}\nInjections are not shown: {}\n", clean(&error.to_string())),
@@ -205,13 +205,13 @@ struct Row {
     details: String,
 }
 
-/// Returns a view of a run, with colors.
-fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>) -> String {
+/// Returns a view of a run, with colors. Wraps long messages to fit into `columns`.
+fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>, columns: Option<usize>) -> String {
     let status = run.status.clone().unwrap_or_default();
     let mut text = String::new();
     for (name, value) in summary(run, &status, now) {
         if !value.is_empty() {
-            let value = printable(&value.replace('\n', " "));
+            let value = screen::wrap(&clean(&value), 14, columns);
             let style = if name == "Phase" { style(status.phase.as_str()) } else { Style::new() };
             // Writing to a string doesn't fail.
             let _ = writeln!(text, "{:<14}{style}{value}{style:#}", format!("{name}:"));
@@ -261,7 +261,8 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
     for group in groups.iter().filter(|group| !group.is_empty()) {
         text.push('\n');
         for Row { depth, name, state, time, details } in group {
-            let (style, name, details) = (style(state), clean(name), clean(details));
+            let (style, name) = (style(state), clean(name));
+            let details = screen::wrap(&clean(details), names + state_width + times + 6, columns);
             let (indent, name_width, rest) = (2 * depth, names - 2 * depth, state_width - width(state));
             let row = format!(
                 "{:indent$}{name:name_width$}  {style}{state}{style:#}{:rest$}  {time:times$}  {details}",
@@ -566,7 +567,7 @@ mod tests {
             status: Some(status),
             ..FailureInjection::new("kill", soak_api::FailureInjectionSpec::default())
         };
-        let text = plain(&format_run(&run(), &[injection], at(9, 30)));
+        let text = plain(&format_run(&run(), &[injection], at(9, 30), None));
         let expected = "\
 Run:          team/nightly
 Phase:        Running (attempt 2)
@@ -594,7 +595,7 @@ Injections
         let status = run.status.as_mut().unwrap();
         (status.phase, status.finished_at) = (RunPhase::Failed, Some(at(10, 0)));
         (status.reason, status.message) = ("CriteriaNotMet".into(), "1 of 10 cycles failed".into());
-        let text = plain(&format_run(&run, &[], at(30, 0)));
+        let text = plain(&format_run(&run, &[], at(30, 0), None));
         assert!(
             text.contains("Message:      CriteriaNotMet: 1 of 10 cycles failed\n")
                 && text.contains("Duration:     10 min\n"),
@@ -626,6 +627,6 @@ Injections
             "severity": "Warning", "policy": "Record", "state": "Firing", "since": at(0, 0)});
         let mut run = run();
         run.status.as_mut().unwrap().alerts = serde_json::from_value(json!({"items": [alert]})).unwrap();
-        assert!(format_run(&run, &[], at(9, 30)).contains(r"\u001b]52;c;YQ==: \u001b[2J"));
+        assert!(format_run(&run, &[], at(9, 30), None).contains(r"\u001b]52;c;YQ==: \u001b[2J"));
     }
 }

@@ -21,7 +21,7 @@ use crate::{
     cluster::Cluster,
     error::CliError,
     output::print::{print, print_streamed, warn},
-    report::RunRecords,
+    report::{RunRecords, evidence},
 };
 use soak_api::{
     RunState, SoakRun, SoakRunSpec,
@@ -242,12 +242,22 @@ fn recorded_logs<'a>(section: &'a CycleRecord, options: &LogOptions) -> Vec<(Str
         if !is_selected(&path, options.step.as_deref()) || (options.failed && !has_failed) {
             continue;
         }
-        let omitted = log.truncated.then_some("(earlier lines are not in the record)");
+        let omitted = evidence::missing_lines(log);
         let lines: Vec<&str> = omitted.into_iter().chain(log.text.trim_end().lines()).collect();
         let first = options.tail.map_or(0, |tail| lines.len().saturating_sub(tail as usize));
         logs.push((title(section.section, section.cycle, &path), step, lines[first..].join("\n")));
     }
     logs
+}
+
+/// Returns the evidence of a section, unless the user has selected a step.
+fn format_evidence(section: &str, blocks: &[evidence::Block], options: &LogOptions) -> String {
+    let format_block = |evidence::Block { title, text }: &evidence::Block| {
+        let lines: Vec<&str> = text.lines().collect();
+        let first = options.tail.map_or(0, |tail| lines.len().saturating_sub(tail as usize));
+        format!("==> {section}: {title} <==\n{}\n\n", lines[first..].join("\n").replace('\t', "    "))
+    };
+    blocks.iter().filter(|_| options.step.is_none()).map(format_block).collect()
 }
 
 /// Returns the recorded logs: those of a cycle, or of all sections with failed steps, or of the latest section.
@@ -258,13 +268,26 @@ fn format_recorded(run: &RunRecords, options: &LogOptions) -> Result<String, Str
             let reason = if step.reason.is_empty() { String::new() } else { format!(" ({})", step.reason) };
             let _ = write!(text, "==> {title}{reason} <==\n{}\n\n", log.replace('\t', "    "));
         }
-        text
+        let name = match section.section {
+            SectionKind::Cycle => format!("cycle {}", section.cycle),
+            SectionKind::Setup => "setup".to_owned(),
+            SectionKind::Cleanup => "cleanup".to_owned(),
+        };
+        text + &format_evidence(&name, &evidence::blocks(section.evidence.as_ref(), &section.monitors), options)
     };
     let is_requested = |section: &&CycleRecord| {
         options.cycle.is_none_or(|cycle| section.section == SectionKind::Cycle && section.cycle == cycle)
     };
     let mut logs: Vec<String> =
         run.sections().filter(is_requested).map(format_section).filter(|it| !it.is_empty()).collect();
+    // A failed check needs no failed section.
+    if let Some(summary) =
+        run.summary.as_ref().filter(|_| options.cycle.is_none() && run.sections().all(|it| it.evidence.is_none()))
+    {
+        let text =
+            format_evidence("end of the run", &evidence::blocks(summary.evidence.as_ref(), &summary.monitors), options);
+        logs.extend(Some(text).filter(|text| !text.is_empty()));
+    }
     if !options.failed {
         logs.drain(..logs.len().saturating_sub(1));
     }

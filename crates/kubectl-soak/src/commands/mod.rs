@@ -13,10 +13,11 @@ mod doctor;
 mod events;
 mod get;
 mod logs;
+mod rbac;
 mod records;
 mod reproduce;
 mod start;
-mod validate;
+pub(crate) mod validate;
 mod wait;
 
 use std::{path::PathBuf, process::ExitCode};
@@ -25,6 +26,7 @@ use chrono::SecondsFormat;
 use serde_json::{Value, json};
 
 use crate::{
+    access::{self, Kinds, Target},
     cluster::Cluster,
     error::CliError,
     output::print::{DataFormat, print, print_data, print_raw, warn},
@@ -53,18 +55,17 @@ pub fn main(arguments: Arguments) -> ExitCode {
 }
 
 fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
+    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Runtime);
     match arguments.command {
-        Command::Cluster(command) => {
-            let runtime =
-                tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Runtime)?;
-            runtime.block_on(async {
-                let cluster = Cluster::connect(arguments.cluster).await?;
-                Box::pin(run_on_cluster(command, &cluster)).await
-            })
-        }
+        Command::Cluster(command) => runtime()?.block_on(async {
+            let cluster = Cluster::connect(arguments.cluster).await?;
+            Box::pin(run_on_cluster(command, &cluster)).await
+        }),
+        Command::Rbac(options) => runtime()?.block_on(rbac::rbac(arguments.cluster, options)),
         Command::Validate { mut files, filename, permissions, output } => {
             files.extend(filename);
-            validate_files(&files, permissions, output)
+            let namespace = arguments.cluster.namespace.unwrap_or_else(|| Target::default().namespace);
+            validate_files(&files, permissions.then(|| Target { namespace, ..Target::default() }), output)
         }
         Command::Completion => print(complete::SCRIPT).map(|()| ExitCode::SUCCESS),
         Command::Complete { words } => print_raw(&complete::complete(words)).map(|()| ExitCode::SUCCESS),
@@ -73,6 +74,7 @@ fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
 
 async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<ExitCode, CliError> {
     match command {
+        ClusterCommand::Init(options) => Box::pin(rbac::init(cluster, &options)).await,
         ClusterCommand::Run { template, filename, set, name, service_account, dry_run, metadata, wait } => {
             let manifest = match filename {
                 Some(path) => start::from_file(&path)?,
@@ -173,9 +175,10 @@ async fn reproduce_step(
     reproduce::manifest(&run_object, &records, record, step).map_err(CliError::NoStep)
 }
 
-/// Prints the problems of each object in the files.
-fn validate_files(files: &[PathBuf], permissions: bool, format: Option<DataFormat>) -> Result<ExitCode, CliError> {
-    let checked = validate::validate(&crate::input::manifest::read(files)?, permissions);
+/// Prints the problems of each object in the files. With a target, also prints their roles.
+fn validate_files(files: &[PathBuf], roles: Option<Target>, format: Option<DataFormat>) -> Result<ExitCode, CliError> {
+    let manifests = crate::input::manifest::read(files)?;
+    let checked = validate::validate(&manifests, roles.is_some());
     match format {
         Some(format) => print_data(&checked, format)?,
         None => print(&checked.iter().map(validate::Checked::lines).collect::<String>())?,
@@ -184,6 +187,12 @@ fn validate_files(files: &[PathBuf], permissions: bool, format: Option<DataForma
         return Err(CliError::NoObjects);
     }
     let is_valid = checked.iter().all(|it| it.problems.is_empty());
+    if let Some(target) = roles.filter(|_| is_valid && format.is_none()) {
+        match rbac::find_accounts(&manifests, &crate::input::runs::templates(&manifests), &target) {
+            Ok(accounts) => print(&access::render(&accounts, &Kinds::default()))?,
+            Err(error) => warn(format_args!("warning: failed to find the roles; use `kubectl soak rbac`: {error}")),
+        }
+    }
     Ok(if is_valid { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 

@@ -1,20 +1,19 @@
 //! Validation of manifests without a cluster.
 
-use std::collections::BTreeMap;
-
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::input::{manifest::Manifest, schema};
-use soak_api::{
-    FailureInjectionSpec, SoakRunSpec, SoakSchedule,
-    spec::{fault::Fault, soaktemplate::SoakTemplateSpec, step::Action},
+use crate::{
+    access::{self, Target},
+    input::{
+        manifest::Manifest,
+        runs::{self, Templates, parse, plan_run},
+        schema,
+    },
 };
+use soak_api::{FailureInjectionSpec, SoakSchedule};
 use soak_limits::clock;
-use soak_plan::{Plan, PlanError, injection::InjectionPlan, run::template, schedule::CronSchedule};
-
-/// Templates in the validated files, by name.
-type Templates = BTreeMap<String, SoakTemplateSpec>;
+use soak_plan::{PlanError, injection::InjectionPlan, permissions::Requirement, run::template, schedule::CronSchedule};
 
 /// Result for one object.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -30,7 +29,7 @@ pub struct Checked {
     /// Fields that are valid, but can mean something else than intended.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<FieldMessage>,
-    /// Permissions that the steps and faults need, if the user has asked for them.
+    /// Permissions that each field needs, if the user has asked for them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub permissions: Vec<FieldMessage>,
 }
@@ -47,24 +46,20 @@ pub struct FieldMessage {
 impl Checked {
     /// Returns a line for each problem, in the format of compilers, which editors and CI systems recognize.
     pub fn lines(&self) -> String {
-        let Self { file, document, line, object, problems, warnings, permissions } = self;
+        let Self { file, document, line, object, problems, warnings, permissions: _ } = self;
         let object = if *document > 1 { format!("{object} (document {document})") } else { object.clone() };
         let valid = problems.is_empty().then(|| format!("{file}:{line}: {object}: valid\n"));
         let format = |FieldMessage { line, field, message }: &FieldMessage| {
             let field = if field.is_empty() { String::new() } else { format!("{field}: ") };
             format!("{file}:{line}: {object}: {field}{message}\n")
         };
-        valid.into_iter().chain(problems.iter().chain(warnings).chain(permissions).map(format)).collect()
+        valid.into_iter().chain(problems.iter().chain(warnings).map(format)).collect()
     }
 }
 
 /// Validates all objects of `soak.dev`. Other objects are ignored.
 pub fn validate(manifests: &[Manifest], with_permissions: bool) -> Vec<Checked> {
-    let templates = manifests.iter().filter(|it| it.value["kind"] == "SoakTemplate").filter_map(|it| {
-        let spec = serde_json::from_value(it.value["spec"].clone()).ok()?;
-        Some((it.value["metadata"]["name"].as_str()?.to_owned(), spec))
-    });
-    let templates = templates.collect();
+    let templates = runs::templates(manifests);
     let known = manifests.iter().filter(|it| {
         let has_kind = || schema::kinds().any(|kind| it.value["kind"] == kind);
         it.value["apiVersion"].as_str().map_or_else(has_kind, |version| version.split('/').next() == Some("soak.dev"))
@@ -73,7 +68,8 @@ pub fn validate(manifests: &[Manifest], with_permissions: bool) -> Vec<Checked> 
         .map(|manifest| {
             let problems = check(&manifest.value, &templates);
             let warnings = if problems.is_empty() { warnings(&manifest.value, &templates) } else { Vec::new() };
-            let permissions = if with_permissions { permissions(&manifest.value) } else { Vec::new() };
+            let has_permissions = with_permissions && problems.is_empty();
+            let permissions = if has_permissions { permissions(&manifest.value, &templates) } else { Vec::new() };
             let locate = |field: String, message| FieldMessage { line: manifest.line(&field), field, message };
             Checked {
                 file: manifest.path.clone(),
@@ -109,20 +105,6 @@ fn check(object: &Value, templates: &Templates) -> Vec<PlanError> {
     result.err().into_iter().chain(check_injections(run.0, run.1)).collect()
 }
 
-fn parse<T: DeserializeOwned>(spec: &Value) -> Result<T, PlanError> {
-    serde_json::from_value(spec.clone()).map_err(|error| PlanError::new("spec", error.to_string()))
-}
-
-/// Parses the spec of a run. Returns `None` without its template, because some of its fields are unknown.
-fn plan_run(spec: &Value, templates: &Templates) -> Result<Option<Plan>, PlanError> {
-    let mut run: SoakRunSpec = parse(spec)?;
-    if let Some(reference) = &run.template_ref {
-        let Some(template) = templates.get(&reference.name) else { return Ok(None) };
-        run = template::resolve(template, &run, &template::specified_fields(spec))?;
-    }
-    Plan::parse(&run).map(Some)
-}
-
 /// Returns the warnings about a run, or about the run that a schedule or a template with its defaults creates.
 fn warnings(object: &Value, templates: &Templates) -> Vec<PlanError> {
     let (path, mut spec) = match object["kind"].as_str() {
@@ -134,7 +116,7 @@ fn warnings(object: &Value, templates: &Templates) -> Vec<PlanError> {
         fields.entry("serviceAccountName").or_insert_with(|| "default".into());
     }
     let plan = plan_run(&spec, templates).ok().flatten();
-    let all = plan.iter().flat_map(|plan| plan.criteria.warnings());
+    let all = plan.iter().flat_map(|(_, plan)| plan.criteria.warnings());
     all.map(|it| PlanError::new(it.path.replacen("spec.", path, 1), &it.problem)).collect()
 }
 
@@ -192,29 +174,18 @@ fn injections<'a>(path: &str, run: &'a Value) -> Fields<'a> {
         .collect()
 }
 
-/// Returns the path of each step and fault that needs permissions, and a description of them.
-fn permissions(object: &Value) -> Vec<(String, String)> {
-    let spec = &object["spec"];
-    let (path, run) = match object["kind"].as_str() {
-        Some("SoakTemplate") => ("spec.runSpec", &spec["runSpec"]),
-        Some("SoakSchedule") => ("spec.runTemplate.spec", &spec["runTemplate"]["spec"]),
-        _ => ("spec", spec),
+/// Returns the path of each field that needs permissions, and a description of them.
+fn permissions(object: &Value, templates: &Templates) -> Vec<(String, String)> {
+    let accounts = access::accounts(object, templates, &Target::default()).unwrap_or_default();
+    let describe = |Requirement { field, verbs, kind, subresource, name, .. }: Requirement| {
+        let subresource =
+            if subresource.is_empty() { subresource } else { format!(" on the subresource `{subresource}`") };
+        (
+            field,
+            format!("permissions for {}: `{}`{subresource}", format!("{kind} {name}").trim_end(), verbs.join("`, `")),
+        )
     };
-    let faults = if object["kind"] == "FailureInjection" { vec![("spec".into(), spec)] } else { injections(path, run) };
-    let alternatives: Fields<'_> = faults.iter().flat_map(|(path, it)| items(it, path, "alternatives")).collect();
-    let describe = |(path, parent): (String, &Value), kinds: &[(&str, &'static str)]| {
-        let look_up = |field: &str| kinds.iter().find(|(kind, _)| *kind == field).map(|(_, text)| *text);
-        let (text, body) = parent.as_object()?.iter().find_map(|(field, body)| Some((look_up(field)?, body)))?;
-        let references = [&body["objectRef"], &body["manifest"], &parent["target"], body];
-        let kind = references.into_iter().find_map(|it| it["kind"].as_str());
-        let kind = kind.map(|kind| format!(" for {kind}")).unwrap_or_default();
-        (text != "None").then(|| (path, format!("permissions{kind}: {text}")))
-    };
-    // The run creates each of its `injections` like an `inject` step.
-    let inject = json!({"inject": {}});
-    let injections = items(run, path, "injections").into_iter().map(|(path, _)| (path, &inject));
-    let steps = steps(path, run).into_iter().chain(injections).filter_map(|it| describe(it, Action::PERMISSIONS));
-    steps.chain(faults.into_iter().chain(alternatives).filter_map(|it| describe(it, Fault::PERMISSIONS))).collect()
+    accounts.into_iter().flat_map(|account| account.requirements.known).map(describe).collect()
 }
 
 /// Checks the injections that a run creates. The operator creates them with a server-side dry run before the run starts.
@@ -337,9 +308,8 @@ mod tests {
     fn permissions_name_step_kind_and_verbs() {
         let wait = "{objectRef: {apiVersion: apps/v1, kind: Deployment, name: a}, successCondition: 'true'}";
         let manifests = manifest::parse("a.yaml", &run(&format!("{STEPS}    - {{name: w, wait: {wait}}}\n"))).unwrap();
-        let expected = "a.yaml:1: SoakRun a: valid\na.yaml:12: SoakRun a: spec.phases[0].steps[1]: \
-                        permissions for Deployment: `list` and `watch` on the kind of the object\n";
-        assert_eq!(validate(&manifests, true)[0].lines(), expected);
+        let (field, message) = ("spec.phases[0].steps[1]".into(), "permissions for Deployment: `list`, `watch`".into());
+        assert_eq!(validate(&manifests, true)[0].permissions, [FieldMessage { line: 12, field, message }]);
     }
 
     #[test]

@@ -4,4 +4,5 @@
 
 pub(crate) mod manifest;
 pub(crate) mod parameters;
+pub(crate) mod runs;
 pub(crate) mod schema;

@@ -41,6 +41,32 @@ impl Screen {
     }
 }
 
+/// Returns the number of columns of the terminal, or `None` if the output is not a terminal.
+pub fn width() -> Option<usize> {
+    terminal_size().filter(|_| io::stdout().is_terminal()).map(|(width, _)| width.0.into())
+}
+
+/// Breaks a text that starts in the column `start` into lines that fit into `width` columns. A narrow rest of the line is not used.
+pub fn wrap(text: &str, start: usize, width: Option<usize>) -> String {
+    const MIN_COLUMNS: usize = 40;
+    let Some(width) = width else { return text.to_owned() };
+    let indent = if start + MIN_COLUMNS <= width { start } else { 6 };
+    let (mut wrapped, mut column) = (String::new(), start);
+    for word in text.split(' ') {
+        let length = word.chars().count();
+        if column + 1 + length > width && column > indent {
+            wrapped.extend(["\n", &" ".repeat(indent)]);
+            column = indent;
+        } else if !wrapped.is_empty() {
+            wrapped.push(' ');
+            column += 1;
+        }
+        wrapped.push_str(word);
+        column += length;
+    }
+    wrapped
+}
+
 /// Returns at most `limit` lines. If the text has more, the last line says how many are missing.
 fn first_lines(text: &str, limit: usize) -> String {
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
@@ -59,5 +85,17 @@ mod tests {
     fn long_view_keeps_its_first_lines() {
         assert_eq!(first_lines("a\nb\nc\n", 3), "a\nb\nc\n");
         assert_eq!(first_lines("a\nb\nc\nd\n", 3), "a\nb\n… 2 more lines\n");
+    }
+
+    #[test]
+    fn long_details_wrap_below_their_start_or_use_whole_width() {
+        let text = "Failure rate of loads.shop is 0.8 % (0.6 % to 1 %, 9922 samples); must be at most 0.5 %";
+        assert_eq!(wrap(text, 40, None), text);
+        for (start, width, indent) in [(40, 120, 40), (60, 80, 6)] {
+            let wrapped = " ".repeat(start) + &wrap(text, start, Some(width));
+            assert!(wrapped.lines().all(|line| line.chars().count() <= width), "{wrapped}");
+            assert_eq!(wrapped.split_whitespace().collect::<Vec<_>>().join(" "), text);
+            assert_eq!(wrapped.lines().nth(1).unwrap().find(|c| c != ' '), Some(indent));
+        }
     }
 }

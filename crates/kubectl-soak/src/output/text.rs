@@ -4,6 +4,7 @@ use chrono::{DateTime, Utc};
 
 use super::table::format_table;
 use crate::report::{ChangeVerdict, ComparisonReport, RunRecords, TrendChange, TrendReport, format};
+use soak_analysis::Search;
 use soak_api::{checkpoint::Outcome, records::SummaryRecord};
 
 /// Maximum number of runs in a chart.
@@ -107,7 +108,15 @@ fn format_changes(rows: &[TrendReport], runs: usize) -> String {
     let insufficient = rows.iter().filter(|row| row.insufficient_data).count();
     let tested = rows.len() - insufficient;
     let changed = rows.iter().filter(|row| !row.changes.is_empty()).count();
-    let too_few = if insufficient == 0 { String::new() } else { format!(" {insufficient} more have too few runs.") };
+    let needed = 2 * Search::default().min_size;
+    if tested == 0 && runs < needed {
+        return format!("Finding a change needs at least {needed} finished runs, but there are only {runs}.\n");
+    }
+    let too_few = if insufficient == 0 {
+        String::new()
+    } else {
+        format!(" {insufficient} more have too few runs; each needs {needed}.")
+    };
     let sentence = format!("{changed} of {tested} metrics changed over {runs} runs.{too_few}\n");
     if body.is_empty() {
         return sentence;

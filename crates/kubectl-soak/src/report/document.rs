@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use soak_api::{
     checkpoint::{CheckResult, CycleCounts, Outcome, SectionKind},
-    records::{AlertRecord, Environment, FaultImpact, LoadRecord, Provenance, RunRef, SuccessRate, Verdict},
+    records::{
+        AlertRecord, Environment, FaultCounts, FaultImpact, LoadRecord, Provenance, RunRef, SuccessRate, Verdict,
+    },
     spec::criteria::Statistic,
 };
 
@@ -66,7 +68,7 @@ pub struct DriftReport {
     pub adjusted: Option<f64>,
 }
 
-/// Statistics of one metric over the stored cycles.
+/// Statistics of one metric. If records were deleted, they come from the summary, and have no intervals and no outliers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MetricReport {
@@ -225,6 +227,8 @@ pub struct FailureGroup {
     /// Last lines of the log of the latest failed step.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub log: String,
+    /// Command that repeats the latest failed step.
+    pub reproduce: Option<String>,
     /// Artifacts of the latest failed step. The paths are relative to the directory of the run attempt in the object store.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub artifacts: Vec<String>,
@@ -272,6 +276,24 @@ pub struct DependenceReport {
     pub p_value: f64,
     /// P-value after correction for the number of values.
     pub adjusted: f64,
+}
+
+/// Fault over the whole run.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FaultSummary {
+    /// Cycles with the fault.
+    #[serde(flatten)]
+    pub counts: FaultCounts,
+    /// Number of cycles without the fault that succeeded or failed.
+    pub other_cycles: u32,
+    /// Number of those cycles that failed.
+    pub other_failed_cycles: u32,
+    /// Median time to recover.
+    pub median_recovery_seconds: Option<f64>,
+    /// Maximum time to recover.
+    pub max_recovery_seconds: Option<f64>,
 }
 
 /// Fault that was not injected in any stored record.
@@ -340,6 +362,9 @@ pub struct Report {
     pub run: RunRef,
     /// Verdict of the run. The phase is `Running` until the run has finished.
     pub verdict: Verdict,
+    /// Cause of the verdict with its counts, in one sentence.
+    #[serde(default)]
+    pub cause: String,
     /// Summary of the success rate in one or two sentences.
     pub summary: String,
     /// Start time of the run attempt.
@@ -350,7 +375,7 @@ pub struct Report {
     pub seconds: Option<f64>,
     /// Number of cycles by outcome.
     pub cycles: CycleCounts,
-    /// Number of cycles with a valid record. Metrics and failures include only these cycles.
+    /// Number of cycles with a valid record. Failures and comparisons include only these cycles.
     pub stored: usize,
     /// Number of stored cycles in which an outage has made a duration unknown.
     #[serde(default)]
@@ -377,6 +402,12 @@ pub struct Report {
     pub tolerated_failures: Vec<FailureGroup>,
     /// Steps that have failed or were retried.
     pub steps: Vec<StepReport>,
+    /// Faults that were injected, with the outcomes of their cycles.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub faults: Vec<FaultSummary>,
+    /// Images of the objects in the snapshots and of the pods in the evidence.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<String>,
     /// Faults of the spec that were not injected in any section that still has a record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_faults: Vec<MissingFault>,
@@ -413,9 +444,10 @@ impl Report {
         checks.any(|it| it.evidence.metric == metric && it.evidence.statistic == Some(statistic))
     }
 
-    /// Returns whether a check of a metric has failed.
-    pub(super) fn has_failed(&self, metric: &str) -> bool {
-        self.checks.iter().any(|it| it.status.outcome == Outcome::Failed && it.evidence.metric == metric)
+    /// Returns whether a check of this statistic has failed.
+    pub(super) fn has_failed(&self, metric: &str, statistic: Statistic) -> bool {
+        let mut checks = self.checks.iter().filter(|it| it.status.outcome == Outcome::Failed);
+        checks.any(|it| it.evidence.metric == metric && it.evidence.statistic == Some(statistic))
     }
 }
 

@@ -6,6 +6,7 @@ use chrono::Timelike;
 
 use super::{
     document::{DependenceReport, FailureGroup, MissingFault, StepReport},
+    evidence,
     records::{RunRecords, failed_step, has_injection, is_injection},
     statistics::estimate_share,
 };
@@ -14,6 +15,7 @@ use soak_api::{
     Reason,
     checkpoint::{Outcome, PreviousAttempt, SectionKind, StepState},
     records::{ArtifactRecord, CycleRecord, StepRecord},
+    text,
 };
 
 /// Maximum number of cycles that a group lists.
@@ -92,21 +94,13 @@ pub(super) fn failed_attempts(step: &StepRecord) -> impl Iterator<Item = &Previo
 fn group<'a>(failures: impl Iterator<Item = (&'a CycleRecord, FailureGroup)>) -> Vec<FailureGroup> {
     let mut groups: BTreeMap<_, FailureGroup> = BTreeMap::new();
     for (record, found) in failures {
-        let key = (
-            found.section,
-            found.phase.clone(),
-            found.step.clone(),
-            found.reason.clone(),
-            found.injection.clone(),
-            message_pattern(&found.message),
-        );
-        let group = groups.entry(key).or_default();
+        let group = groups.entry(key(&found)).or_default();
         let (count, mut cycles) = (group.count + 1, std::mem::take(&mut group.cycles));
         if record.section == SectionKind::Cycle && cycles.last() != Some(&record.cycle) {
             cycles.push(record.cycle);
         }
         // The report shows the details of the latest failure.
-        *group = FailureGroup { count, cycles, ..found };
+        *group = FailureGroup { count, cycles, message: text::without_colors(&found.message), ..found };
     }
     let mut groups: Vec<FailureGroup> = groups.into_values().collect();
     for group in &mut groups {
@@ -115,6 +109,23 @@ fn group<'a>(failures: impl Iterator<Item = (&'a CycleRecord, FailureGroup)>) ->
     }
     groups.sort_by_key(|group| std::cmp::Reverse(group.count));
     groups
+}
+
+/// Returns the properties that the failures of a group have in common.
+fn key(it: &FailureGroup) -> (SectionKind, [String; 4], Option<String>) {
+    (
+        it.section,
+        [it.phase.clone(), it.step.clone(), it.reason.clone(), text::pattern(&text::without_colors(&it.message))],
+        it.injection.clone(),
+    )
+}
+
+/// Returns the failed sections that have a failure of a group, oldest first.
+pub(super) fn sections_of<'a>(run: &'a RunRecords, group: &FailureGroup) -> Vec<&'a CycleRecord> {
+    let wanted = key(group);
+    let has_failure =
+        |record: &&CycleRecord| describe_failures(record).any(|it| it.step == group.step && key(&it) == wanted);
+    run.sections().filter(|record| record.outcome == Outcome::Failed).filter(has_failure).collect()
 }
 
 /// Returns the failure that ended a section, and those of its other steps.
@@ -170,6 +181,7 @@ fn add_step(group: &mut FailureGroup, step: &StepRecord) {
         (group.pod, group.exit_code) = (failed.pod.clone(), failed.exit_code);
     }
     group.log = last_log_lines(step);
+    group.reproduce.clone_from(&step.reproduce);
     if let Some(artifacts) = &step.artifacts {
         let path = |file: &ArtifactRecord| format!("{}/{}", artifacts.directory, file.path);
         group.artifacts = artifacts.files.iter().map(path).collect();
@@ -183,22 +195,8 @@ fn last_failed_pod(step: &StepRecord) -> Option<&PreviousAttempt> {
 
 fn last_log_lines(step: &StepRecord) -> String {
     let lines: Vec<&str> = step.log.iter().flat_map(|log| log.text.lines()).collect();
-    lines[lines.len().saturating_sub(LOG_LINES)..].join("\n")
-}
-
-/// Replaces each word that contains a digit, so that `took 12s` and `took 13s` have the same pattern.
-fn message_pattern(message: &str) -> String {
-    let words = message.split_inclusive(|c: char| !c.is_alphanumeric());
-    words
-        .map(|word| {
-            let end = word.trim_end_matches(|c: char| !c.is_alphanumeric()).len();
-            if word[..end].contains(|c: char| c.is_ascii_digit()) {
-                format!("#{}", &word[end..])
-            } else {
-                word.to_owned()
-            }
-        })
-        .collect()
+    let rotation = step.log.as_ref().filter(|log| log.may_be_rotated).and_then(evidence::missing_lines);
+    text::without_colors(&[rotation.as_slice(), &lines[lines.len().saturating_sub(LOG_LINES)..]].concat().join("\n"))
 }
 
 /// Returns the steps that failed or were retried in at least one cycle, least reliable first.
@@ -316,7 +314,7 @@ mod tests {
 
     #[test]
     fn messages_with_different_numbers_have_same_pattern() {
-        assert_eq!(message_pattern("took 12s of 100 in pod-7f3c"), message_pattern("took 9s of 8 in pod-1d44e"));
-        assert_ne!(message_pattern("timeout"), message_pattern("refused"));
+        assert_eq!(text::pattern("took 12s of 100 in pod-7f3c"), text::pattern("took 9s of 8 in pod-1d44e"));
+        assert_ne!(text::pattern("timeout"), text::pattern("refused"));
     }
 }

@@ -1,6 +1,7 @@
 //! Key findings of a report, one sentence each.
 
 use super::{
+    RunRecords, cause,
     document::{BaselineReport, ChangeVerdict, MonitorReport, Report},
     format::{self, has_changed},
     loads,
@@ -10,11 +11,15 @@ use soak_api::spec::criteria::Statistic;
 /// Maximum number of findings of each kind.
 const MAX_FINDINGS: usize = 5;
 
-/// Returns the drifts that have failed a check, and then the warnings, changes, intermittent failures, other drifts and correlations.
-pub(super) fn findings(report: &Report) -> Vec<String> {
-    let (causes, drifts): (Vec<_>, Vec<_>) = drifts(report).partition(|(metric, _)| report.has_failed(metric));
-    let sentences = |all: Vec<(String, String)>| all.into_iter().map(|(_, sentence)| sentence).take(2 * MAX_FINDINGS);
-    let mut found: Vec<String> = sentences(causes).chain(format::missing_faults(report).take(MAX_FINDINGS)).collect();
+/// Returns what the first sentence doesn't say: further problems, leaks, warnings, changes, other drifts and correlations.
+pub(super) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
+    let problems = cause::problems(report, run).into_iter().map(|problem| problem.sentence);
+    let mut found: Vec<String> = problems.filter(|sentence| *sentence != report.cause).take(MAX_FINDINGS).collect();
+    // The sentence of a failed check has its own figure for the growth.
+    let drifts = drifts(report).filter(|(metric, _)| !report.has_failed(metric, Statistic::GrowthPerHour));
+    let (leaks, drifts): (Vec<_>, Vec<_>) = drifts.partition(|(metric, _)| metric.starts_with("monitors."));
+    let sentences = |all: Vec<(String, String)>| all.into_iter().map(|(_, sentence)| sentence).take(MAX_FINDINGS);
+    found.extend(sentences(leaks).chain(format::missing_faults(report).take(MAX_FINDINGS)));
     found.extend(loads::findings(report).into_iter().take(MAX_FINDINGS));
     found.extend(report.monitors_without_samples.iter().take(MAX_FINDINGS).map(|name| {
         format!("Warning: the monitor {name} had no sample. If you expected some, check its query or selector.")
@@ -26,11 +31,13 @@ pub(super) fn findings(report: &Report) -> Vec<String> {
         ));
     }
     found.extend(report.baseline.iter().flat_map(|baseline| changes(report, baseline)));
-    found.extend(report.steps.iter().filter(|step| step.intermittent).take(3).map(|it| {
+    // In a run with faults, the counts with and without them say more.
+    let steps = report.steps.iter().filter(|step| step.intermittent && report.faults.is_empty());
+    found.extend(steps.take(3).map(|it| {
         format!("Step {}/{} fails intermittently: in {} of {} stored cycles.", it.phase, it.step, it.failed, it.ended)
     }));
     found.extend(sentences(drifts));
-    found.extend(report.correlations.iter().take(3).map(|it| {
+    found.extend(report.correlations.iter().filter(|it| it.on != "injection").take(3).map(|it| {
         format!(
             "Failures correlate with the {}: {} of {} with {}, {} of {} without.",
             it.on, it.failed, it.trials, it.group, it.other_failed, it.other_trials

@@ -1,8 +1,11 @@
 //! Formats numbers, durations and verdicts as text.
 
-use super::document::{
-    ChangeVerdict, ComparisonReport, DriftDirection, DriftReport, Estimate, MetricReport, MissingFault, Report,
-    UsageReport,
+use super::{
+    FaultSummary,
+    document::{
+        ChangeVerdict, ComparisonReport, DriftDirection, DriftReport, Estimate, MetricReport, MissingFault, Report,
+        UsageReport,
+    },
 };
 use soak_api::{
     checkpoint::{Outcome, RunPhase},
@@ -103,6 +106,37 @@ pub fn missing_faults(report: &Report) -> impl Iterator<Item = String> + '_ {
     })
 }
 
+/// Formats a count, with spaces between groups of digits.
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+pub(super) fn count(count: impl TryInto<u64>) -> String {
+    number(count.try_into().unwrap_or(u64::MAX) as f64)
+}
+
+/// Formats a count with a noun whose plural ends in `s`.
+pub(super) fn counted(number: u64, noun: &str) -> String {
+    format!("{} {noun}{}", count(number), if number == 1 { "" } else { "s" })
+}
+
+/// Headings of the cells of [`fault_cells`].
+pub(super) const FAULT_COLUMNS: [&str; 6] =
+    ["cycles", "failed with it", "failed without it", "median recovery", "longest recovery", "failed requests"];
+
+/// Returns the cells of a fault in a table.
+pub(super) fn fault_cells(report: &Report, fault: &FaultSummary) -> [String; 6] {
+    let FaultSummary { counts, other_cycles, other_failed_cycles, median_recovery_seconds, max_recovery_seconds } =
+        fault;
+    let or_none = |text: Option<String>| text.unwrap_or_else(|| "–".to_owned());
+    let share = |part: u32, all: u32| or_none((all > 0).then(|| format!("{} of {}", count(part), count(all))));
+    [
+        count(counts.cycles),
+        share(counts.failed_cycles, counts.cycles),
+        share(*other_failed_cycles, *other_cycles),
+        or_none(median_recovery_seconds.map(duration)),
+        or_none(max_recovery_seconds.map(duration)),
+        or_none((!report.loads.is_empty()).then(|| count(counts.failed_requests))),
+    ]
+}
+
 pub(super) fn has_changed(row: &ComparisonReport) -> bool {
     matches!(row.verdict, ChangeVerdict::Higher | ChangeVerdict::Lower)
 }
@@ -159,11 +193,7 @@ pub fn growth(usage: &UsageReport) -> Option<String> {
     let drift = usage.drift.filter(|drift| drift.direction == DriftDirection::Rising)?;
     let slope = drift.per_hour?;
     let name = if usage.resource == "memory" { "Memory" } else { "Disk usage" };
-    let end = usage.limit.zip(usage.hours_to_limit).map(|(limit, hours)| {
-        // The slope is too uncertain for minutes, unless there is little time left.
-        let seconds = if hours < 3.0 { (hours * 60.0).round() * 60.0 } else { hours.round() * 3_600.0 };
-        format!(", reaches its limit of {} in {}", bytes(limit), duration(seconds))
-    });
+    let end = usage.limit.zip(usage.hours_to_limit).map(|(limit, hours)| format!(", {}", time_to_limit(limit, hours)));
     Some(format!(
         "{name} of pod {} grows by {} per hour ({}){}{}",
         usage.pod,
@@ -172,6 +202,13 @@ pub fn growth(usage: &UsageReport) -> Option<String> {
         period(&drift),
         end.unwrap_or_default()
     ))
+}
+
+/// Describes when growing memory reaches its limit.
+pub(super) fn time_to_limit(limit: f64, hours: f64) -> String {
+    // The slope is too uncertain for minutes, unless there is little time left.
+    let seconds = if hours < 3.0 { (hours * 60.0).round().max(1.0) * 60.0 } else { hours.round() * 3_600.0 };
+    format!("reaches its limit of {} in {}", bytes(limit), duration(seconds))
 }
 
 /// Describes a drift: `rises by 3 s per hour (1 s to 5 s), +9 % over the run`. Returns `None` if no drift was detected.

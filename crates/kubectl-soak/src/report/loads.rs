@@ -1,14 +1,13 @@
 //! Loads in a report: their figures, and the effects of faults on them.
 
-use minijinja::{Value, context};
-
 use super::{
-    charts::{load_plots, svg::shorten, timeline::Mark},
+    charts::svg::shorten,
     document::{FaultReport, LoadReport, Report},
     format,
     records::RunRecords,
 };
 use soak_analysis::load::MAX_NAMES;
+use soak_api::spec::criteria::Statistic;
 use soak_api::{
     records::{FaultImpact, Figures, LoadRecord, RequestsRecord},
     spec::load::MAX_LOADS,
@@ -17,7 +16,7 @@ use soak_api::{
 /// Maximum number of different faults of a load in a report.
 const MAX_FAULTS: usize = 64;
 
-fn summarized(run: &RunRecords) -> impl Iterator<Item = &LoadRecord> {
+pub(super) fn summarized(run: &RunRecords) -> impl Iterator<Item = &LoadRecord> {
     run.summary.iter().flat_map(|summary| &summary.loads).take(MAX_LOADS)
 }
 
@@ -76,14 +75,19 @@ pub(super) fn findings(report: &Report) -> Vec<String> {
                 problems.join(", ")
             ));
         }
-        found.extend(faults.iter().filter(|fault| fault.failed_requests > 0).take(3).map(|fault| {
+        // Without all records, only the table of faults has complete counts. A failed check has its own.
+        let needs_counts = report.stored as u64 >= report.cycles.completed.into()
+            && !report.has_failed(&format!("loads.{name}"), Statistic::FailureRate);
+        let is_felt = |fault: &&FaultReport| needs_counts && fault.failed_requests > 0;
+        found.extend(faults.iter().filter(is_felt).take(3).map(|fault| {
+            let seconds = Some(fault.longest_failing_seconds).filter(|seconds| *seconds > 0.0);
             format!(
-                "The fault {} made {} requests of the load {name} fail, in {} of {} injections and for up to {}.",
+                "The fault {} made {} of the load {name} fail, in {} of {} injections{}.",
                 fault.worst.step,
-                fault.failed_requests,
+                format::counted(fault.failed_requests, "request"),
                 fault.injections_with_failures,
                 fault.injections,
-                format::duration(fault.longest_failing_seconds)
+                seconds.map(|it| format!(" and for up to {}", format::duration(it))).unwrap_or_default()
             )
         }));
     }
@@ -94,7 +98,7 @@ fn share(share: f64) -> String {
     format::value(share, "%")
 }
 
-fn latency(seconds: Option<f64>) -> String {
+pub(super) fn latency(seconds: Option<f64>) -> String {
     seconds.map_or_else(|| "–".to_owned(), format::duration)
 }
 
@@ -125,35 +129,4 @@ pub(super) fn rows(load: &LoadRecord) -> Vec<(&str, [String; 8])> {
     };
     let named = load.by_name.iter().filter(|_| load.by_name.len() > 1).map(|(name, it)| (name.as_str(), cells(it)));
     std::iter::once(("all", cells(&load.total))).chain(named).collect()
-}
-
-/// Returns the sections of the page.
-pub(super) fn sections(report: &Report, run: &RunRecords, marks: &[Mark], phases: &[&str]) -> Vec<Value> {
-    let fault_row = |fault: &FaultReport| {
-        let FaultImpact { phase, step, before, during, after, .. } = &fault.worst;
-        context! {
-            phase, step,
-            injections => fault.injections,
-            failed => fault.failed_requests,
-            failing => format::duration(fault.longest_failing_seconds),
-            cycle => fault.worst_cycle,
-            latencies => [before, during, after].map(|it| latency(it.p99_seconds)).to_vec(),
-        }
-    };
-    let section = |(LoadReport { results, faults }, record): (&LoadReport, &LoadRecord)| {
-        let rows = rows(results).into_iter().map(|(name, cells)| context! { name, cells => cells.to_vec() });
-        context! {
-            name => &results.name,
-            generator => &results.generator,
-            workers => results.workers,
-            share => share(results.share),
-            last_error => results.last_error.clone(),
-            chart => Value::from_safe_string(load_plots::draw_timeline(record, run, marks, phases)),
-            histogram => Value::from_safe_string(load_plots::draw_histogram(results)),
-            columns => COLUMNS.to_vec(),
-            rows => rows.collect::<Vec<_>>(),
-            faults => faults.iter().map(fault_row).collect::<Vec<_>>(),
-        }
-    };
-    report.loads.iter().zip(summarized(run)).map(section).collect()
 }

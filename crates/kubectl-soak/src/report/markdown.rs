@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use super::{
+    RunRecords,
     document::{ComparisonReport, FailureGroup, MetricReport, Report},
     findings::findings,
     format, loads,
@@ -13,7 +14,7 @@ use soak_api::checkpoint::{CheckStatus, RunPhase};
 const MAX_ROWS: usize = 25;
 
 /// Returns the report. GitHub accepts at most 1 MiB. The limited tables keep the report below 64 KiB.
-pub(super) fn render(report: &Report) -> String {
+pub(super) fn render(report: &Report, run: &RunRecords) -> String {
     let mut out = String::new();
     let sign = match report.verdict.phase {
         RunPhase::Succeeded => "✅",
@@ -27,12 +28,19 @@ pub(super) fn render(report: &Report) -> String {
         &mut out,
         format_args!("## {sign} {word}: {}/{}\n", escape(&report.run.namespace), escape(&report.run.name)),
     );
-    add_line(&mut out, format_args!("`{}` {}\n", escape_code(&report.verdict.reason), escape(&report.verdict.message)));
-    add_line(&mut out, format_args!("{}\n", escape(&report.summary)));
-    for finding in findings(report) {
+    add_line(
+        &mut out,
+        format_args!(
+            "**{}**
+",
+            escape(&report.cause)
+        ),
+    );
+    for finding in findings(report, run) {
         add_line(&mut out, format_args!("- {}", escape(&finding)));
     }
     add_checks(&mut out, report);
+    add_faults(&mut out, report);
     add_counts(&mut out, report);
     add_loads(&mut out, report);
     add_comparison(&mut out, report);
@@ -45,6 +53,11 @@ pub(super) fn render(report: &Report) -> String {
     );
     add_alerts(&mut out, report);
     add_metrics(&mut out, &report.metrics);
+    add_line(
+        &mut out,
+        format_args!("\n`{}` {}\n", escape_code(&report.verdict.reason), escape(&report.verdict.message)),
+    );
+    add_line(&mut out, format_args!("{}", escape(&report.summary)));
     add_environment(&mut out, report);
     out
 }
@@ -60,6 +73,23 @@ fn add_checks(out: &mut String, report: &Report) {
     }
     for CheckStatus { name, outcome, message } in report.checks.iter().map(|check| &check.status) {
         add_line(out, format_args!("| {} | {} | {} |", escape(name), outcome.as_str(), escape(message)));
+    }
+}
+
+fn add_faults(out: &mut String, report: &Report) {
+    if !report.faults.is_empty() {
+        add_line(
+            out,
+            format_args!(
+                "\n| fault | {} |\n| --- {}|",
+                format::FAULT_COLUMNS.join(" | "),
+                "| ---: ".repeat(format::FAULT_COLUMNS.len())
+            ),
+        );
+    }
+    for fault in report.faults.iter().take(MAX_ROWS) {
+        let name = format!("{}/{}", fault.counts.phase, fault.counts.step);
+        add_line(out, format_args!("| {} | {} |", escape(&name), format::fault_cells(report, fault).join(" | ")));
     }
 }
 
@@ -83,7 +113,7 @@ fn add_counts(out: &mut String, report: &Report) {
         add_line(
             out,
             format_args!(
-                "\nMetrics and failures include only the {} of {} cycles whose records are stored.",
+                "\nFailures include only the {} of {} cycles whose records are stored.",
                 report.stored, counts.completed
             ),
         );
@@ -261,7 +291,7 @@ fn add_hidden_rows(out: &mut String, rows: usize, shown: usize) {
 /// Escapes text for a table cell.
 fn escape(text: &str) -> String {
     let mut result = String::with_capacity(text.len());
-    for c in text.chars() {
+    for c in soak_api::text::without_colors(text).chars() {
         match c {
             '\n' | '\r' | '\t' => result.push(' '),
             '&' => result.push_str("&amp;"),

@@ -5,20 +5,23 @@
 //!
 //! This folder works on records. It needs no cluster, and may use no command.
 
+mod cause;
 pub(crate) mod charts;
 mod document;
+pub(crate) mod evidence;
 mod failures;
 mod findings;
 pub mod format;
-mod html;
 mod loads;
 mod markdown;
 mod monitors;
+mod page;
 mod records;
 mod series;
 mod statistics;
 pub(crate) mod test_results;
 mod trend;
+mod whole_run;
 
 #[cfg(test)]
 mod samples;
@@ -37,8 +40,8 @@ use soak_api::{
 };
 
 pub use document::{
-    BaselineReport, ChangeVerdict, ComparisonReport, DriftDirection, DriftReport, Estimate, FailureGroup, MetricReport,
-    Report, StepReport, UsageReport, schema,
+    BaselineReport, ChangeVerdict, ComparisonReport, DriftDirection, DriftReport, Estimate, FailureGroup, FaultSummary,
+    MetricReport, Report, StepReport, UsageReport, schema,
 };
 pub use records::RunRecords;
 pub use series::{Series, series};
@@ -86,7 +89,8 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
             .cloned()
             .collect(),
         significance,
-        metrics: statistics::describe_metrics(&all, significance),
+        metrics: whole_run::metrics(run, statistics::describe_metrics(&all, significance), significance),
+        images: whole_run::images(run),
         failures: failures::group_failures(run),
         inconclusive_failures: failures::group_inconclusive_failures(run),
         tolerated_failures: failures::group_tolerated_failures(run),
@@ -99,7 +103,7 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
         alerts: run.summary.iter().flat_map(|summary| summary.alerts.clone()).collect(),
         loads: loads::describe(run),
         monitors_without_samples: monitors::without_samples(samples),
-        monitors: monitors::describe_monitors(samples, significance),
+        monitors: monitors::describe_monitors(samples, run.summary.as_ref().map_or(&[], |it| &it.checks), significance),
         usage: monitors::describe_usage(samples, significance),
         provenance: run.summary.as_ref().and_then(|summary| summary.provenance.clone()),
         environment: statistics::environment(run),
@@ -107,6 +111,8 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
         ..Report::default()
     };
     report.summary = format::success_summary(&report);
+    report.faults = whole_run::faults(run, &report);
+    report.cause = cause::first_sentence(&report, run);
     report
 }
 
@@ -119,8 +125,8 @@ pub fn render_files(
     let mut summary = serde_json::to_string_pretty(report)?;
     summary.push('\n');
     Ok(vec![
-        ("report.html", html::render(report, run, baseline)?),
-        ("report.md", soak_api::text::printable(&markdown::render(report))),
+        ("report.html", page::render(report, run, baseline)?),
+        ("report.md", soak_api::text::printable(&markdown::render(report, run))),
         ("summary.json", summary),
         ("junit.xml", test_results::junit::render(report, run)?),
         ("ctrf.json", test_results::ctrf::render(report, run)?),
@@ -147,7 +153,10 @@ fn verdict(run: &RunRecords) -> Verdict {
             reason: "Running".into(),
             message: "The run attempt has not finished, or its summary was deleted".into(),
         },
-        |summary| summary.verdict.clone(),
+        |summary| Verdict {
+            message: soak_api::text::without_colors(&summary.verdict.message),
+            ..summary.verdict.clone()
+        },
     )
 }
 

@@ -155,6 +155,7 @@ fn section_record(
         environment: environment(),
         phases: records,
         snapshot: None,
+        evidence: None,
         alerts: Vec::new(),
         monitors: Vec::new(),
     }
@@ -203,6 +204,7 @@ fn fail(cycle: &mut CycleRecord, number: u32) {
     step.exit_code = Some(3);
     step.log = Some(LogRecord {
         file: None,
+        may_be_rotated: false,
         text: format!(
             "connecting to replica-{}:5432\nverifying 400 keys written in cycle {number}\nkey k-{number}-017: expected 41, found nothing\n</pre><script>alert(1)</script>\nverify: 1 of 400 keys is missing\n",
             number % 3

@@ -1,5 +1,7 @@
 //! Tests with reports on generated runs.
 
+mod causes;
+
 use std::collections::BTreeSet;
 
 use serde_json::Value;
@@ -69,14 +71,14 @@ fn growing_memory_is_reported_with_time_until_limit() {
     for name in ["report.html", "report.md"] {
         assert!(file(&files, name).contains(sentence.as_str()), "{name}");
     }
-    assert!(file(&files, "report.html").contains("shop-1 memory"));
+    assert!(file(&files, "report.html").contains(r#""name":"shop-1""#), "the timeline has a line for each pod");
 }
 
 /// Returns the findings of a run with one monitor.
 fn findings_with(monitor: MonitorRecord) -> String {
     let mut records = run("tonight", SampleOptions::default());
     records.summary.as_mut().unwrap().monitors = vec![monitor];
-    super::findings::findings(&create_report(&records, None)).join("\n")
+    super::findings::findings(&create_report(&records, None), &records).join("\n")
 }
 
 #[test]
@@ -106,11 +108,9 @@ fn restart_hides_no_growth_of_memory() {
 #[test]
 fn short_runs_are_not_reported_as_equal() {
     let short = SampleOptions { cycles: 2, outputs: 1, ..SampleOptions::default() };
-    let (report, ..) = render_sample(short, Some(SampleOptions { seed: 3, ..short }));
-    assert_eq!(
-        super::findings::findings(&report)[0],
-        "No metric is proven to differ from last-week: 5 had too few values."
-    );
+    let (report, records, _) = render_sample(short, Some(SampleOptions { seed: 3, ..short }));
+    let findings = super::findings::findings(&report, &records);
+    assert!(findings.contains(&"No metric is proven to differ from last-week: 5 had too few values.".to_owned()));
 }
 
 #[test]
@@ -139,12 +139,9 @@ fn failures_with_same_cause_are_grouped() {
 
 #[test]
 fn failure_is_intermittent_only_if_step_succeeds_afterwards() {
-    let finding = |cycles| {
-        let report = create_report(&run("tonight", SampleOptions { cycles, ..FAILING }), None);
-        super::findings::findings(&report).into_iter().find(|finding| finding.contains("intermittently"))
-    };
-    assert_eq!(finding(7), None);
-    assert_eq!(finding(10).unwrap(), "Step verify/check fails intermittently: in 1 of 10 stored cycles.");
+    let is_intermittent =
+        |cycles| create_report(&run("tonight", SampleOptions { cycles, ..FAILING }), None).steps[0].intermittent;
+    assert!(!is_intermittent(7) && is_intermittent(10));
 }
 
 #[test]
@@ -155,9 +152,9 @@ fn report_without_cycles_starts_with_cause() {
     summary.cycles = soak_api::checkpoint::CycleCounts::default();
     summary.verdict.message = "unknown option".into();
     let files = render_files(&create_report(&records, None), &records, None).unwrap();
-    assert!(file(&files, "report.md").lines().nth(2).unwrap().contains("unknown option"));
+    assert!(file(&files, "report.md").lines().nth(2).unwrap().contains("Unknown option"));
     let lead = file(&files, "report.html").lines().find(|line| line.contains(r#"class="lead""#));
-    assert!(lead.unwrap().contains("unknown option"));
+    assert!(lead.unwrap().contains("Unknown option"));
 }
 
 #[test]
@@ -303,7 +300,10 @@ fn correlation_with_injections_is_reported() {
     let found = report.correlations.iter().find(|it| it.on == "injection").unwrap();
     assert_eq!((found.failed, found.trials, found.other_failed, found.other_trials), (20, 20, 0, 40));
     let html = file(&files, "report.html");
-    assert!(html.contains("Failures correlate with the injection") && html.contains("pause-primary (pod-kill)"));
+    assert!(
+        html.contains("cycles with the fault pause-primary, and in 0 of 40 without it")
+            && html.contains("pause-primary (pod-kill)")
+    );
 }
 
 #[test]
@@ -463,7 +463,7 @@ fn markup_in_records_is_escaped() {
     let report = create_report(&records, Some(&before));
     let files = render_files(&report, &records, Some(&before)).unwrap();
     let html = file(&files, "report.html");
-    assert!(!html.contains("<script"), "{:?}", html.find("<script").map(|at| &html[at.saturating_sub(200)..at]));
+    assert_eq!((html.matches("<script").count(), html.matches("</script").count()), (2, 2), "the data and the code");
     assert_eq!(html.matches("</style>").count(), 1);
     assert!(!file(&files, "report.md").contains("<script"));
     assert!(!file(&files, "junit.xml").contains("<script"));
@@ -473,8 +473,9 @@ fn markup_in_records_is_escaped() {
 fn page_loads_no_external_resources() {
     let (_, _, files) = render_sample(FAILING, Some(SampleOptions::default()));
     let html = file(&files, "report.html");
-    for forbidden in ["http://", "https://", "<link", "<script", "url(", "@import", "src="] {
-        assert!(!html.contains(forbidden), "{forbidden}");
+    assert!(html.contains("default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-"));
+    for forbidden in ["http://", "https://", "<link", "url(", "@import", "src="] {
+        assert!(!html.split_once("<script>").unwrap().0.contains(forbidden), "{forbidden}");
     }
     assert_eq!(html.matches("<svg").count(), html.matches("role=\"img\"").count(), "each drawing has a title");
     assert!(html.contains("Failed") && html.contains("With 95 % confidence, the success rate is between"));
@@ -495,46 +496,26 @@ fn page_shows_alerts_monitors_and_provenance() {
     ] {
         assert!(html.contains(shown), "{shown}");
     }
-    assert!(html.contains("resident-mb: 300 samples"), "the page has a plot");
+    assert!(html.contains(r#""title":"resident-mb "#), "the timeline has the rising series");
     assert!(html.contains("rises by "), "the page describes the drift");
     let mut quiet = records;
     quiet.summary.as_mut().unwrap().alerts.clear();
     let page = super::render_files(&create_report(&quiet, None), &quiet, None).unwrap();
-    assert!(!file(&page, "report.html").contains("<h2>Alerts</h2>"));
+    assert!(!file(&page, "report.html").contains("<summary>Alerts</summary>"));
 }
 
 #[test]
-fn legend_and_plots_omit_absent_data() {
-    let legend = |html: &str, name: &str| html.contains(&format!("</i>{name}</span>"));
-    let (_, mut records, files_of_bad) = render_sample(FAILING, None);
-    let html = file(&files_of_bad, "report.html");
-    for name in ["succeeded", "failed", "setup and cleanup", "injected fault", "alert", "did not succeed"] {
-        assert!(legend(html, name), "{name}");
-    }
-    assert!(!legend(html, "inconclusive") && !html.contains("Constant in all cycles"));
+fn constant_metrics_have_no_plot() {
+    let mut records = run("tonight", SampleOptions::default());
     for cycle in &mut records.cycles {
-        (cycle.outcome, cycle.failure) = (Outcome::Succeeded, None);
-        for phase in &mut cycle.phases {
-            phase.outcome = Outcome::Succeeded;
-            phase.steps.retain(|step| step.kind.as_deref() != Some("inject"));
-            for step in &mut phase.steps {
-                (step.state, step.outcome) = (StepState::Succeeded, Some(Outcome::Succeeded));
-                if let Some(errors) = step.outputs.get_mut("errors") {
-                    *errors = OutputValue::Number(0.0);
-                }
-            }
-        }
+        cycle.phases[1].steps[0].outputs.insert("errors".into(), OutputValue::Number(0.0));
     }
-    records.summary.as_mut().unwrap().alerts.clear();
     let files = render_files(&create_report(&records, None), &records, None).unwrap();
     let html = file(&files, "report.html");
-    for name in ["failed", "injected fault", "alert", "did not succeed"] {
-        assert!(!legend(html, name), "{name}");
-    }
     assert!(html.contains("Constant in all cycles: steps.load.outputs.errors 0."));
     assert!(
         html.contains(r#"<th scope="row">steps.<wbr>load.<wbr>outputs.<wbr>errors</th>"#),
-        "the table contains the metric"
+        "the table has the metric"
     );
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::Value;
 
-use super::{MonitorPlan, PodSeries, Source, usage};
+use super::{MatchedLines, MonitorPlan, PodSeries, Source, usage};
 use soak_analysis::{Series, Sketch};
 use soak_api::{
     checkpoint::{MonitorStatus, PodUsage},
@@ -99,6 +99,8 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
     let mut usage = matches!(plan.source, Source::PodUsage(_)).then(|| usage::samples(&name, &value));
     // Without a response, `response.error` contains the reason.
     let request_error = value["error"].as_str().filter(|_| matches!(plan.source, Source::Http(_))).map(str::to_owned);
+    let matches = value["pattern"].as_str().filter(|_| matches!(plan.source, Source::PodLogs(_)));
+    let matches = matches.map(|pattern| format!("the log matches `{pattern}` (new lines: {})", value["matches"]));
     let is_absent = value.is_null();
     let has_request_failed = request_error.is_some() || value["status"].as_u64() >= Some(400);
     let mut scope = scope.clone().with(plan.source.variable(), value);
@@ -133,7 +135,7 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
             Ok(true) => {
                 let prefix = sample.map_or_else(String::new, |sample| format!("value {sample}: "));
                 let error = request_error.as_ref().map_or_else(String::new, |error| format!("; {error}"));
-                let cause = format!("{prefix}{}{error}", when.source());
+                let cause = matches.clone().unwrap_or_else(|| format!("{prefix}{}{error}", when.source()));
                 matched_rules.push((index, text::cut(&cause, MAX_CAUSE_BYTES)));
                 None
             }
@@ -235,6 +237,8 @@ pub struct MonitorObservation {
     pub sketches: Vec<(i64, Sketch)>,
     /// Like `sketches`, but for the extra samples between regular evaluations. They would distort all statistics except the minimum and the maximum.
     pub extra_sketches: Vec<(i64, Sketch)>,
+    /// Lines that matched the patterns of a `podLogs` monitor.
+    pub lines: MatchedLines,
     /// Time between two samples.
     pub interval_milliseconds: u64,
     is_checked: bool,
@@ -269,6 +273,7 @@ impl MonitorObservation {
             regular_series: Series::new(MAX_BUCKETS, width),
             pods: PodSeries::new(MAX_POD_BUCKETS, width),
             new_pods: PodSeries::new(MAX_POD_BUCKETS, width),
+            lines: MatchedLines::default(),
             is_recorded: false,
         }
     }
@@ -284,6 +289,7 @@ impl MonitorObservation {
         self.pods.discard_before(millis);
         self.failures.discard_before(millis);
         self.sampled_failures.discard_before(millis);
+        self.lines.discard_until(millis);
         self.sketches.retain(|(at, _)| *at > millis);
         self.extra_sketches.retain(|(at, _)| *at > millis);
     }

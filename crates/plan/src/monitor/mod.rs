@@ -3,12 +3,14 @@
 //! This folder may use `soak-expr` and `soak-analysis`.
 
 mod evaluate;
+mod logs;
 mod plan;
 mod usage;
 
 pub use evaluate::{
     ActiveCondition, MAX_SUBJECTS, MonitorError, MonitorObservation, Subject, SubjectEvaluation, evaluate, to_sample,
 };
+pub use logs::{LogPatterns, MAX_MATCHED_LINES, MatchedLines};
 pub use plan::{MonitorPlan, RulePlan, Source, parse};
 pub(crate) use usage::RESOURCES;
 pub use usage::{MAX_PODS, PodSeries, RESTARTS, VALUE};

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::LogPatterns;
 use crate::{
     PlanError,
     error::{RESPONSE_FIELDS, check_field},
@@ -10,8 +11,8 @@ use soak_api::{
     Duration, Reason,
     spec::{
         monitor::{
-            AlertPolicy, AlertRule, HttpMonitor, MAX_USAGE_MONITORS, Monitor, PodHealthMonitor, PodUsageMonitor,
-            PromqlMonitor, ResourceMonitor, Severity,
+            AlertPolicy, AlertRule, HttpMonitor, MAX_USAGE_MONITORS, Monitor, PodHealthMonitor, PodLogsMonitor,
+            PodUsageMonitor, PromqlMonitor, ResourceMonitor, Severity,
         },
         step::check_target,
     },
@@ -19,10 +20,11 @@ use soak_api::{
 use soak_expr::{Condition, Expression, VariableNames, check_json};
 
 /// Fields of the variables that are the same in all monitors.
-const FIELDS: [(&str, &[&str]); 4] = [
+const FIELDS: [(&str, &[&str]); 5] = [
     ("run", &["name", "namespace", "uid", "attempt"]),
     ("pod", &["name", "phase", "ready", "ended", "restarts", "restarted", "oomKilled", "crashLoop", "reason"]),
     ("usage", &["name", "uid", "createdAt", "cpu", "memory", "memoryLimit", "disk", "restarts"]),
+    ("log", &["pod", "matches", "pattern"]),
     RESPONSE_FIELDS,
 ];
 
@@ -35,6 +37,7 @@ pub enum Source {
     Resource(ResourceMonitor),
     PodHealth(PodHealthMonitor),
     PodUsage(PodUsageMonitor),
+    PodLogs(PodLogsMonitor),
     Promql(PromqlMonitor),
     Http(HttpMonitor),
 }
@@ -46,6 +49,7 @@ impl Source {
             Self::Resource(_) => "resource",
             Self::PodHealth(_) => "podHealth",
             Self::PodUsage(_) => "podUsage",
+            Self::PodLogs(_) => "podLogs",
             Self::Promql(_) => "promql",
             Self::Http(_) => "http",
         }
@@ -57,6 +61,7 @@ impl Source {
             Self::Resource(_) => "object",
             Self::PodHealth(_) => "pod",
             Self::PodUsage(_) => "usage",
+            Self::PodLogs(_) => "log",
             Self::Promql(_) => "labels",
             Self::Http(_) => "response",
         }
@@ -65,7 +70,7 @@ impl Source {
     /// Returns whether the source belongs to a cluster.
     pub const fn has_cluster(&self) -> bool {
         match self {
-            Self::Resource(_) | Self::PodHealth(_) | Self::PodUsage(_) => true,
+            Self::Resource(_) | Self::PodHealth(_) | Self::PodUsage(_) | Self::PodLogs(_) => true,
             Self::Promql(_) => false,
             Self::Http(it) => it.service.is_some(),
         }
@@ -77,6 +82,7 @@ impl Source {
             Self::Resource(it) => json!(it),
             Self::PodHealth(it) => json!(it),
             Self::PodUsage(it) => json!(it),
+            Self::PodLogs(it) => json!(it),
             Self::Promql(it) => json!(it),
             Self::Http(it) => json!(it),
         }
@@ -124,7 +130,7 @@ impl MonitorPlan {
 
     /// Returns whether the monitor is also evaluated after each change of its objects.
     pub const fn is_watching(&self) -> bool {
-        matches!(self.source, Source::Resource(_) | Source::PodHealth(_))
+        matches!(self.source, Source::Resource(_) | Source::PodHealth(_) | Source::PodLogs(_))
     }
 
     /// Returns the maximum duration of an evaluation. It must end before the next one starts, except for `podUsage`, which can need
@@ -175,11 +181,13 @@ pub fn parse(monitors: &[Monitor]) -> Result<Vec<MonitorPlan>, PlanError> {
 }
 
 fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError> {
-    let Monitor { name, cluster, interval, resource, pod_health, pod_usage, promql, http, value, alerts } = monitor;
+    let Monitor { name, cluster, interval, resource, pod_health, pod_usage, pod_logs, promql, http, value, alerts } =
+        monitor;
     let sources: Vec<Source> = [
         resource.clone().map(Source::Resource),
         pod_health.clone().map(Source::PodHealth),
         pod_usage.clone().map(Source::PodUsage),
+        pod_logs.clone().map(Source::PodLogs),
         promql.clone().map(Source::Promql),
         http.clone().map(Source::Http),
     ]
@@ -187,7 +195,10 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
     .flatten()
     .collect();
     let Ok([source]) = <[Source; 1]>::try_from(sources) else {
-        return Err(PlanError::new(path, "exactly one of resource, podHealth, podUsage, promql and http is required"));
+        return Err(PlanError::new(
+            path,
+            "exactly one of resource, podHealth, podUsage, podLogs, promql and http is required",
+        ));
     };
     if cluster.is_some() && !source.has_cluster() {
         let problem = format!("must not be set for {} monitors, which connect to an address", source.kind());
@@ -196,6 +207,10 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
     if let Source::Http(HttpMonitor { url, service, headers, ca_bundle }) = &source {
         check_target(url.as_deref(), service.as_ref(), headers, ca_bundle.as_deref())
             .map_err(|(field, problem)| PlanError::new(format!("{path}.http.{field}"), problem))?;
+    }
+    if let Source::PodLogs(logs) = &source {
+        LogPatterns::check(logs)
+            .map_err(|(field, problem)| PlanError::new(format!("{path}.podLogs.{field}"), problem))?;
     }
     let base = VariableNames::new(["run", "params"]);
     check_json(&source.fields(), &base)
@@ -219,9 +234,12 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         .transpose()?;
     let interval = interval.unwrap_or(DEFAULT_INTERVAL).max(Duration::from_secs(1));
     let rule_variables = with_subject.with_double("value");
-    if matches!(&source, Source::PodHealth(it) if it.policy != AlertPolicy::Record) && !alerts.is_empty() {
+    if let Source::PodHealth(PodHealthMonitor { policy, .. }) | Source::PodLogs(PodLogsMonitor { policy, .. }) = &source
+        && *policy != AlertPolicy::Record
+        && !alerts.is_empty()
+    {
         let problem = "must be Record if `alerts` replaces the default alerts; move your alerts to a second monitor";
-        return Err(PlanError::new(format!("{path}.podHealth.policy"), problem));
+        return Err(PlanError::new(format!("{path}.{}.policy", source.kind()), problem));
     }
     let alert_rules = if alerts.is_empty() { default_rules(&source) } else { alerts.clone() };
     let mut rules = alert_rules
@@ -293,6 +311,9 @@ fn default_rules(source: &Source) -> Vec<AlertRule> {
             rule("Restarted", "pod.restarted", 0, Severity::Warning, *policy),
             rule("NotReady", "!pod.ready && !pod.ended", 60, Severity::Warning, *policy),
         ],
+        Source::PodLogs(PodLogsMonitor { policy, .. }) => {
+            vec![rule("LogMatched", "log.matches > 0", 0, Severity::Critical, *policy)]
+        }
         Source::Http(_) => vec![rule(
             "Unavailable",
             "response.status == 0 || response.status >= 400",

@@ -18,6 +18,8 @@ pub const RESTARTS: &str = "restarts";
 pub const VALUE: &str = "value";
 /// Resources with a series. The variable `usage` has fields with the same names.
 pub(crate) const RESOURCES: [&str; 4] = ["cpu", "memory", "disk", RESTARTS];
+/// Resources whose worst pod is never dropped.
+const WATCHED_RISES: [&str; 3] = ["memory", "disk", RESTARTS];
 
 /// Returns the samples of a pod from the variable `usage`.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the conversion saturates")]
@@ -39,7 +41,8 @@ pub(super) fn subject(name: &str) -> PodUsage<f64> {
     PodUsage { pod: name.to_owned(), uid, created_at: None, memory_limit: None, series: BTreeMap::new() }
 }
 
-/// Series of the pods of one monitor. If there are more than [`MAX_PODS`], the pods with the latest samples are kept.
+/// Series of the pods of one monitor. If there are more than [`MAX_PODS`], the pods with the latest samples are kept, and for
+/// memory, disk and restarts the pod in which they have risen most.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PodSeries {
     buckets: usize,
@@ -103,7 +106,37 @@ impl PodSeries {
         self.drop_empty();
         // The sort is stable, so a new pod doesn't replace another one that still runs.
         self.pods.sort_by_key(|pod| Reverse(pod.series.values().filter_map(Series::end).max()));
-        self.pods.truncate(MAX_PODS);
+        if self.pods.len() > MAX_PODS {
+            for resource in WATCHED_RISES {
+                self.move_worst_to_front(resource);
+            }
+            self.pods.truncate(MAX_PODS);
+        }
+    }
+
+    fn move_worst_to_front(&mut self, resource: &str) {
+        let rise = |pod: &PodUsage<Series>| {
+            let buckets = pod.series.get(resource)?.buckets();
+            // The first half can be a warm-up.
+            let late = &buckets[buckets.len() / 2..];
+            let start = if resource == RESTARTS { buckets.first()?.min } else { late.first()?.mean };
+            Some(late.iter().map(|bucket| bucket.max).fold(start, f32::max) - start).filter(|rise| *rise > 0.0)
+        };
+        let rises = self.pods.iter().enumerate().filter_map(|(index, pod)| Some((index, rise(pod)?)));
+        if let Some((worst, _)) = rises.max_by(|one, other| one.1.total_cmp(&other.1)) {
+            self.pods[..=worst].rotate_right(1);
+        }
+    }
+
+    /// Returns whether pods can be missing because too many run at the same time.
+    pub fn is_crowded(&self) -> bool {
+        let last_interval = |pod: &PodUsage<Series>| {
+            let series = pod.series.values().max_by_key(|series| series.end())?;
+            series.end().map(|end| end.saturating_sub_unsigned(series.width())..end)
+        };
+        let latest_start = self.pods.iter().filter_map(last_interval).map(|it| it.start).max();
+        let running = self.pods.iter().filter_map(last_interval).filter(|it| Some(it.end) > latest_start);
+        self.pods.len() >= MAX_PODS && running.count() + WATCHED_RISES.len() >= MAX_PODS
     }
 
     /// Removes the buckets that end at or before `millis` milliseconds after 1970.
@@ -186,5 +219,23 @@ mod tests {
         assert_eq!(names(&stored), [("db-0", "a", 2)], "the third bucket is incomplete");
         stored.merge_range(&source, 2_500, i64::MAX);
         assert_eq!(names(&stored), [("db-0", "a", 4)]);
+    }
+
+    #[test]
+    fn leaking_pod_outlasts_later_pods() {
+        let mut all = PodSeries::new(24, 1_000);
+        for life in 0..100_u8 {
+            for second in 0..10_u8 {
+                let memory = if life == 3 { 100.0 + f64::from(second) } else { 100.0 };
+                let pod =
+                    samples(&format!("shop-{life}"), &serde_json::json!({"uid": life.to_string(), "memory": memory}));
+                all.record((i64::from(life) * 10 + i64::from(second)) * 1_000, &[pod]);
+            }
+        }
+        assert_eq!((all.pods().len(), all.is_crowded()), (MAX_PODS, false));
+        assert!(all.pods().iter().any(|it| it.pod == "shop-3"));
+        let pod = |number: u8| samples("new", &serde_json::json!({"uid": format!("new-{number}"), "memory": 1.0}));
+        all.record(2_000_000, &(0..20).map(pod).collect::<Vec<_>>());
+        assert!(all.is_crowded());
     }
 }

@@ -101,6 +101,11 @@ impl MetricPlan {
     }
 }
 
+/// Turns the form that expressions use, such as `steps["load/a"].outputs`, into `steps.load/a.outputs`.
+fn with_periods(metric: &str) -> String {
+    metric.replace("[\"", ".").replace("['", ".").replace("\"]", "").replace("']", "")
+}
+
 /// Returns the step and the output in the name of a metric.
 fn split_output(metric: &str) -> Option<(&str, &str)> {
     metric.strip_prefix("steps.")?.rsplit_once(".outputs.")
@@ -205,6 +210,7 @@ impl Metrics<'_> {
         if name.len() > MAX_METRIC_BYTES {
             return Err(format!("must have at most {MAX_METRIC_BYTES} bytes"));
         }
+        let name = &with_periods(name);
         let parts: Vec<&str> = name.splitn(3, '.').collect();
         let output = split_output(name);
         let monitor = |name| find_named("monitor", name, self.monitors.iter(), |it| &it.name);

@@ -6,6 +6,7 @@ mod checks;
 pub mod classify;
 mod clusters;
 mod criteria;
+mod evidence;
 mod for_each;
 mod injections;
 mod loads;
@@ -32,9 +33,10 @@ use soak_api::{
     checkpoint::{MAX_STEPS, SectionKind},
     limits::tree_bytes,
     spec::{
+        evidence::PodSelection,
         monitor::{MAX_MONITORS, Monitor},
         object_store::DEFAULT_MAX_PENDING_RECORDS,
-        soakrun::{FailurePolicy, Retention},
+        soakrun::{FailurePolicy, Results, Retention},
         step::{Action, StartBehavior},
     },
 };
@@ -109,6 +111,8 @@ pub struct Plan {
     pub phases: Vec<PhasePlan>,
     pub cleanup: Option<PhasePlan>,
     pub monitors: Vec<MonitorPlan>,
+    /// Pods whose logs, events and states are kept, each with the path of its field.
+    pub evidence: Vec<(String, PodSelection)>,
     /// Loads in `spec.loads`, as steps that belong to no phase.
     pub run_loads: Vec<StepPlan>,
     /// These loads, followed by those of the `load` steps.
@@ -155,8 +159,8 @@ impl Plan {
             injections,
             loads,
             monitors,
-            // Only the controller reads this field.
             snapshots: _,
+            evidence,
             seed: _,
             cleanup,
             criteria,
@@ -176,8 +180,7 @@ impl Plan {
         check_step_count(injections.len() + steps)?;
         let mut clusters = ClusterPlans::parse(spec)?;
         let mut names = references::KnownNames::new(&parameters, Some((&clusters, monitors)), spec)?;
-        let rules = names.rules.clone();
-        let setup = parse_setup(setup, &mut names)?;
+        let (rules, setup) = (names.rules.clone(), parse_setup(setup, &mut names)?);
         let run_loads = loads::parse_run_loads(loads, &names)?;
         let mut phases = parse_phases(phases, &mut names)?;
         injections::add(injections, &mut phases, &names)?;
@@ -190,6 +193,7 @@ impl Plan {
         let loads = loads::collect(&run_loads, all.clone())?;
         let criteria = CriteriaPlan::parse(spec, coverage, &phases, &loads, &mut monitors)?;
         notifications::check(notifications.as_ref(), &names)?;
+        let evidence = evidence::parse(evidence.as_ref(), &monitors, &clusters, &names)?;
         let memory = tree_bytes(&serde_json::to_vec(spec).unwrap_or_default())
             + copied_bytes
             + STEP_STATUS_BYTES * steps
@@ -215,9 +219,7 @@ impl Plan {
             hold_on_failure: *hold_on_failure,
             failure_policy: failure_policy.clone(),
             retention: results.retention.clone(),
-            max_pending_records: results.object_store.as_ref().map(|store| {
-                usize::try_from(store.max_pending_records.unwrap_or(DEFAULT_MAX_PENDING_RECORDS)).unwrap_or(usize::MAX)
-            }),
+            max_pending_records: max_pending_records(results),
             criteria,
             clusters,
             mutex: mutex.as_ref().map(|mutex| mutex.name.clone()),
@@ -228,6 +230,7 @@ impl Plan {
             cleanup,
             monitors,
             run_loads,
+            evidence,
             loads,
             memory,
             monitor_memory,
@@ -366,6 +369,11 @@ fn check_step_count(count: usize) -> Result<(), PlanError> {
         return Err(PlanError::new("spec.phases", message));
     }
     Ok(())
+}
+
+fn max_pending_records(results: &Results) -> Option<usize> {
+    let count = results.object_store.as_ref()?.max_pending_records.unwrap_or(DEFAULT_MAX_PENDING_RECORDS);
+    Some(usize::try_from(count).unwrap_or(usize::MAX))
 }
 
 /// Checks fields that the schema can't require, because a template can set them.

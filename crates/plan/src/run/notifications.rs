@@ -9,8 +9,20 @@ use soak_expr::{VariableNames, check_json};
 pub(super) const NOTIFICATION_FIELDS: (&str, &[&str]) = (
     "notification",
     &[
-        "id", "type", "time", "severity", "subject", "cycle", "step", "reason", "message", "log", "command", "omitted",
+        "id",
+        "type",
+        "time",
+        "severity",
+        "subject",
+        "cycle",
+        "step",
+        "reason",
+        "message",
+        "log",
+        "command",
+        "omitted",
         "text",
+        "escapedText",
     ],
 );
 

@@ -159,6 +159,7 @@ impl LogFollower {
             truncated: tail.truncated,
             bytes: log.bytes(),
             file: Some(self.file.clone()),
+            may_be_rotated: false,
         }
     }
 

@@ -270,7 +270,7 @@ impl UploadContext {
                 spec: SoakRunSpec { service_account_name, results, ..SoakRunSpec::default() },
                 status: Some(status),
             },
-            secret_names: redaction::secret_names(&run.spec),
+            secret_names: soak_plan::permissions::secret_names(&run.spec),
         }
     }
 

@@ -164,6 +164,20 @@ async fn body_template_has_message_and_run() {
 }
 
 #[tokio::test]
+async fn colors_are_removed_and_escaped_text_mentions_nobody() {
+    let (url, mut requests) = server(respond("200 OK", "", "ok")).await;
+    let operator = operator(&[("url", url.as_str())], Networks::allow_all()).await;
+    let body = json!({"message": "${notification.message}", "text": "${notification.escapedText}"});
+    let run = run(&json!({"secretName": "chat", "body": body}));
+    let message = "\u{1b}[31mFAILED\u{1b}[0m <!channel> a & b".into();
+    let sent = Notification { message, record: None, ..notification(NotificationKind::CycleFailed) };
+    assert!(is_settled(&send(&operator.ctx, &run, None, &sent).await));
+    let (_, body) = parse(&requests.recv().await.unwrap());
+    assert_eq!(body["message"], "FAILED <!channel> a & b");
+    assert_eq!(body["text"], "SoakRun team-a/shop: FAILED &lt;!channel&gt; a &amp; b");
+}
+
+#[tokio::test]
 async fn alertmanager_alert_ends_with_recovery() {
     let (url, mut requests) = server(respond("200 OK", "", "")).await;
     let operator = operator(&[("url", format!("{url}/").as_str())], Networks::allow_all()).await;

@@ -9,9 +9,13 @@ use crate::controller::run::{
         records::{object_store, run_ref},
     },
 };
+use kube::Resource;
 use soak_actions::steps;
-use soak_api::{Reason, RunState};
-use soak_plan::Validation;
+use soak_api::{Reason, RunState, names::event};
+use soak_plan::{
+    ObjectEvent, ObjectEventType, Validation,
+    permissions::{self, Necessity, Requirement},
+};
 use soak_store::StoreError;
 
 /// Validates the spec with server-side dry runs, unless the same spec and service account were validated recently. If
@@ -47,11 +51,14 @@ async fn validate_spec(task_ctx: &TaskContext) -> Validation {
     if !run.spec.dry_run && ctx.accepted_specs.contains(&key) {
         return Validation::Accepted;
     }
-    let mut result = steps::validate(plan, &identity, &scope, &clusters, &ctx.step_settings).await;
-    if result == Validation::Accepted {
-        let scope = soak_engine::monitor::scope(plan, run, status.attempt);
-        result = soak_actions::monitors::validate(plan, &identity.account(), &scope, &clusters).await;
-    }
+    let is_required = |it: &Requirement| match it.necessity {
+        Necessity::Required => true,
+        Necessity::Expected => run.spec.dry_run,
+        Necessity::Optional(_) => false,
+    };
+    let (required, others): (Vec<_>, Vec<_>) =
+        permissions::for_run(&run.spec, plan, &scope).known.into_iter().partition(is_required);
+    let result = steps::validate(plan, &required, &identity, &scope, &clusters, &ctx.step_settings).await;
     if result == Validation::Accepted
         && let Err(error) = check_object_store(task_ctx, &status).await
     {
@@ -64,7 +71,16 @@ async fn validate_spec(task_ctx: &TaskContext) -> Validation {
         return Validation::NotYet { reason: failure.reason, message: failure.message };
     }
     if result == Validation::Accepted {
-        ctx.accepted_specs.insert(key);
+        let warnings = steps::permission_warnings(&others, &identity.account(), &clusters).await;
+        // The owner of each run must get the warnings.
+        if warnings.is_empty() {
+            ctx.accepted_specs.insert(key);
+        }
+        for message in warnings {
+            let event =
+                ObjectEvent { type_: ObjectEventType::Warning, reason: event::PERMISSION_MISSING.into(), message };
+            ctx.controller.events.record(run.object_ref(&()), event);
+        }
     }
     result
 }

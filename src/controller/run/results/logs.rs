@@ -11,6 +11,7 @@ use crate::controller::run::{
     files::streams::{self, LOG_BYTES, LOG_END_TIMEOUT},
     redaction::{self, Redactor},
 };
+use chrono::{DateTime, TimeDelta, Utc};
 use soak_actions::steps::{self, RunIdentity};
 use soak_api::{
     checkpoint::{SectionStatus, StepStatus},
@@ -22,6 +23,8 @@ use soak_store::{ObjectStoreClient, RecordPart, StoreError};
 
 /// Maximum number of logs that are read concurrently.
 const MAX_CONCURRENT_READS: usize = 4;
+/// Time after the start of a container from which a first line can follow a rotation. The kubelet checks the size of logs this often.
+const LATE_START: TimeDelta = TimeDelta::seconds(10);
 
 /// Pod name with the end of its log.
 type PodLog = (String, LogRecord);
@@ -32,6 +35,8 @@ struct LogSource<'a> {
     pod: String,
     /// Path of the log in the object store.
     file: String,
+    /// Times at which the container started and ended.
+    period: Option<(DateTime<Utc>, DateTime<Utc>)>,
 }
 
 /// Reads the logs of one section.
@@ -65,6 +70,7 @@ pub async fn collect(
             cluster,
             pod: step.pod.clone()?,
             file: streams::file_name(part, phase, &step.name, step.attempt),
+            period: step.running_at.zip(step.finished_at),
         })
     };
     let sources: Vec<LogSource<'_>> = steps.filter_map(sources).collect();
@@ -111,6 +117,8 @@ impl LogReader<'_> {
             return Ok(Some((log.pod, tail)));
         }
         let Some(mut tail) = self.tail(log.cluster, &log.pod).await else { return Ok(None) };
+        tail.may_be_rotated = !tail.truncated && self.starts_late(&log).await;
+        tail.truncated |= tail.may_be_rotated;
         if let Some((objects, run)) = self.object_store
             && let Some(content) = self.compressed_log(log.cluster, &log.pod).await?
         {
@@ -120,11 +128,24 @@ impl LogReader<'_> {
         Ok(Some((log.pod, tail)))
     }
 
+    /// Returns whether the first line of a log is so late that the node may have rotated the log. The kubelet doesn't report a rotation.
+    async fn starts_late(&self, log: &LogSource<'_>) -> bool {
+        let Some((start, _)) = log.period.filter(|(start, end)| *end - *start >= LATE_START) else { return false };
+        let first = steps::first_line_time(log.cluster, &self.identity, &log.pod).await;
+        first.ok().flatten().is_some_and(|first| first - start >= LATE_START)
+    }
+
     async fn tail(&self, cluster: &Cluster, pod: &str) -> Option<LogRecord> {
         match steps::read_tail(cluster, &self.identity, pod, None, steps::MAX_LOG_LINES, steps::MAX_LOG_BYTES).await {
             Ok(tail) => {
                 let bytes = tail.text.len() as u64;
-                Some(LogRecord { text: self.redactor.redact(tail.text), truncated: tail.truncated, bytes, file: None })
+                Some(LogRecord {
+                    text: self.redactor.redact(tail.text),
+                    truncated: tail.truncated,
+                    bytes,
+                    file: None,
+                    may_be_rotated: false,
+                })
             }
             Err(failure) => {
                 warn!(pod, %failure, "failed to read a log");

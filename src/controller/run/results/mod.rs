@@ -3,6 +3,7 @@
 //! This folder may use the context, the cache and the [`files`](super::files) of a run, and `soak-store`.
 
 pub(crate) mod definitions;
+mod evidence;
 pub(crate) mod logs;
 pub(crate) mod provenance;
 pub(crate) mod records;

@@ -7,7 +7,7 @@ use kube::{Api, Resource};
 use tokio::time::timeout;
 use tracing::warn;
 
-use super::provenance;
+use super::{evidence, provenance};
 use crate::controller::run::{
     cache::{TaskOutput, TaskResult},
     context::{self, TaskContext, run_identity},
@@ -214,6 +214,8 @@ async fn section_record(
             Some((step.action.kind().to_owned(), step.timeout))
         });
     record.snapshot = snapshot;
+    let has_failures = failed || record.loads.iter().any(|load| load.total.figures.failures > 0);
+    record.evidence = evidence::collect(task_ctx, has_failures, section.started_at, &mut record.monitors).await;
     Some((key, Ok((&record).into())))
 }
 

@@ -7,7 +7,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::{
-    provenance,
+    evidence, provenance,
     records::{
         comparable_environment, limit_step_files, monitor_observations, object_store, run_ref, storage_failure,
         task_result,
@@ -18,11 +18,10 @@ use crate::controller::run::{
     context::TaskContext,
     monitors,
 };
-use soak_analysis::{Sketch, load::Histogram};
 use soak_api::{
     Reason, RunState,
     checkpoint::{self, Failure},
-    records::{LoadRecord, MetricSummary, SectionSummary, SnapshotTrigger, SuccessRate, SummaryRecord, Verdict},
+    records::{SectionSummary, SnapshotTrigger, SuccessRate, SummaryRecord, Verdict},
 };
 use soak_limits::clock;
 use soak_plan::RecordObservation;
@@ -45,16 +44,15 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
     };
     let share = |(rate, lower, upper)| SuccessRate { rate, lower, upper, confidence: figures.confidence };
     let partial = SummaryRecord::from_status(run_ref(task_ctx, &status), &status);
-    let latencies =
-        partial.loads.iter().flat_map(LoadRecord::metrics).filter_map(|(name, it)| latency_summary(&name, &it.latency));
-    let metrics = figures.metrics.iter().filter_map(|(name, sketch)| metric_summary(name, sketch));
+    let mut monitors = monitors::run_samples(&task_ctx.plan, &status, &monitor_observations(task_ctx));
+    let since = status.recent_cycles.last().map(|cycle| cycle.started_at).or(status.started_at).unwrap_or(finished_at);
+    let evidence = evidence::collect(task_ctx, phase == checkpoint::RunPhase::Failed, since, &mut monitors).await;
     let record = SummaryRecord {
         verdict: Verdict { phase, reason, message },
         finished_at: Some(finished_at),
         seconds: status.started_at.map(|started| (finished_at - started).as_seconds_f64().max(0.0)),
         success_rate: figures.success(),
         success_rate_without_transient: figures.without_transient.map(share),
-        metrics: metrics.chain(latencies).collect(),
         recent_cycles: status.recent_cycles.clone(),
         setup: task_ctx.plan.setup.as_ref().and_then(|_| setup_summary(&status)),
         cleanup: task_ctx
@@ -66,7 +64,8 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
         provenance: Some(start.manifest).filter(|manifest| !manifest.spec_digest.is_empty()),
         snapshots: start.snapshot.into_iter().chain(end).collect(),
         alerts: monitors::latest_alerts(&status),
-        monitors: monitors::run_samples(&task_ctx.plan, &status, &monitor_observations(task_ctx)),
+        monitors,
+        evidence,
         environment: comparable_environment(task_ctx).await,
         ..partial
     };
@@ -134,26 +133,4 @@ fn setup_summary(status: &RunState) -> Option<SectionSummary> {
     let failure =
         Failure { reason: termination.reason.clone(), message: termination.message.clone(), ..Failure::default() };
     Some(SectionSummary { outcome: checkpoint::Outcome::Failed, failure: Some(failure) })
-}
-
-fn metric_summary(name: &str, sketch: &Sketch) -> Option<MetricSummary> {
-    Some(MetricSummary {
-        name: name.to_owned(),
-        count: sketch.count(),
-        mean: sketch.mean()?,
-        min: sketch.min()?,
-        max: sketch.max()?,
-        p50: sketch.quantile(0.5)?,
-        p90: sketch.quantile(0.9)?,
-        p95: sketch.quantile(0.95)?,
-        p99: sketch.quantile(0.99)?,
-        relative_error: sketch.relative_error(),
-    })
-}
-
-fn latency_summary(requests: &str, latency: &Histogram) -> Option<MetricSummary> {
-    let [min, p50, p90, p95, p99, max] =
-        [0.0, 0.5, 0.9, 0.95, 0.99, 1.0].map(|q| latency.quantile(q).unwrap_or_default());
-    let (name, count, mean) = (format!("{requests}.latency"), latency.count(), latency.mean()?);
-    Some(MetricSummary { name, count, mean, min, max, p50, p90, p95, p99, relative_error: Histogram::ERROR })
 }

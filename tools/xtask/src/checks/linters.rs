@@ -1,17 +1,18 @@
-//! Lints of Python and Go files: ruff, mypy and go vet.
+//! Lints of Python, Go and JavaScript files: ruff, mypy, go vet and Biome.
 
 use std::{collections::BTreeSet, path::Path};
 
 use anyhow::Result;
 
-use crate::{checks::text, images::python, workspace};
+use crate::{checks::text, images::python, tools, workspace};
 
 /// Files that are older than these lints, one path in each line.
 const EXEMPT: &str = include_str!("../../unlinted-files.txt");
 const RUFF_VERSION: &str = "0.17.8";
 const MYPY_VERSION: &str = "2.5.0";
+const BIOME_VERSION: &str = "2.4.10";
 
-/// Lints all Python and Go files that are not exempt. A linter is installed only if it has a file to check.
+/// Lints all Python, Go and JavaScript files that are not exempt. A linter is installed only if it has a file to check.
 ///
 /// # Errors
 ///
@@ -25,6 +26,14 @@ pub fn run() -> Result<()> {
     }
     // Scripts in different directories can have the same module name, which one call of mypy rejects.
     python_files.into_iter().filter(|path| !is_python_test(path)).try_for_each(check_types)?;
+    let scripts = select(paths(), "js");
+    if !scripts.is_empty() {
+        workspace::run(
+            &tools::conda("biome", BIOME_VERSION)?,
+            &[&["lint", "--error-on-warnings"], &scripts[..]].concat(),
+            &[],
+        )?;
+    }
     let packages: BTreeSet<&Path> = select(paths(), "go").into_iter().filter_map(|it| Path::new(it).parent()).collect();
     packages.into_iter().try_for_each(|package| {
         workspace::run("go", &["-C", &workspace::root().join(package).to_string_lossy(), "vet", "."], &[])

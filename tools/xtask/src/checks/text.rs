@@ -46,7 +46,7 @@ fn add_files(directory: &Path, files: &mut Vec<(String, String)>) -> Result<()> 
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         let name = path.strip_prefix(workspace::root())?.to_string_lossy().into_owned();
-        if [".git", "target", "Cargo.lock", PHRASES].contains(&name.as_str()) {
+        if [".git", "target", "Cargo.lock", PHRASES].contains(&name.as_str()) || name.ends_with("/vendor") {
             continue;
         }
         if path.is_dir() {

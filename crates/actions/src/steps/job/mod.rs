@@ -23,10 +23,7 @@ use super::{
         manifest::{add_env, check_containers},
         round_up_seconds,
     },
-    preflight::{
-        dry_run::{self, DryRunError},
-        permissions::ObjectAccess,
-    },
+    preflight::dry_run::{self, DryRunError},
 };
 use crate::declared_containers;
 use soak_api::{
@@ -35,7 +32,6 @@ use soak_api::{
     spec::step::{JobStep, ResourceRef},
 };
 use soak_net::cluster::{
-    access::Permission,
     error::{ApiFailure, Class},
     kinds::uid,
 };
@@ -179,10 +175,6 @@ impl StepKind for JobStep {
 
     fn object_ref(&self, _ctx: &StepContext<'_>) -> Option<ResourceRef> {
         Some(ResourceRef { api_version: "batch/v1".into(), kind: "Job".into(), ..ResourceRef::default() })
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        access.permissions(&["create", "get", "patch", "delete", "list", "watch"])
     }
 
     async fn dry_run(&self, ctx: &StepContext<'_>) -> Result<(), DryRunError> {

@@ -10,13 +10,9 @@ use super::{
     StepKind,
     context::{StartedStep, StepContext},
     pod::pod_client,
-    preflight::{
-        dry_run::{self, DryRunError},
-        permissions::ObjectAccess,
-    },
+    preflight::dry_run::{self, DryRunError},
 };
 use soak_api::spec::step::{LoadStep, ResourceRef};
-use soak_net::cluster::access::Permission;
 use soak_plan::StepObservation;
 
 pub use manifest::{Assignment, worker_manifest};
@@ -30,12 +26,6 @@ impl StepKind for LoadStep {
 
     fn object_ref(&self, _ctx: &StepContext<'_>) -> Option<ResourceRef> {
         Some(ResourceRef { api_version: "v1".into(), kind: "Pod".into(), ..ResourceRef::default() })
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        let mut permissions = access.permissions(&["create", "get", "patch", "delete"]);
-        permissions.push(access.permission("get").with_subresource("log"));
-        permissions
     }
 
     async fn dry_run(&self, ctx: &StepContext<'_>) -> Result<(), DryRunError> {

@@ -10,7 +10,10 @@ use crate::steps::{
     context::{StartedStep, StepContext, retry_or_fail, running},
     outputs,
 };
-use soak_api::{Reason, each_kind, spec::step::ResourceRef};
+use soak_api::{
+    Reason, each_kind,
+    spec::step::{ResourceRef, StepSpec},
+};
 use soak_net::cluster::{
     error::ApiFailure,
     kinds::group_version_kind,
@@ -250,6 +253,18 @@ fn summarize_rollout(object: &Value) -> String {
     let problem = status["conditions"].as_array().into_iter().flatten().find(is_problem);
     let problem = problem.and_then(|it| it["message"].as_str()).map_or_else(String::new, |it| format!("; {it}"));
     format!("; pods: {desired} desired{updated}, {available} available{problem}")
+}
+
+/// Returns the object that a step creates, for [`StepKind::object_ref`].
+pub(crate) fn created_object_ref(ctx: &StepContext<'_>, step: &impl StepSpec) -> Option<ResourceRef> {
+    let reference = ctx.render(&step.created_object()?.reference).ok()?;
+    let text = |field: &str| reference[field].as_str().map(str::to_owned);
+    Some(ResourceRef {
+        api_version: text("apiVersion")?,
+        kind: text("kind")?,
+        name: text("name").unwrap_or_default(),
+        namespace: text("namespace"),
+    })
 }
 
 /// Object on which a step acts.

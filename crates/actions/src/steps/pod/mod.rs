@@ -6,6 +6,7 @@ pub(crate) mod artifacts;
 pub(crate) mod manifest;
 pub(crate) mod outputs_file;
 pub(crate) mod state;
+mod volumes;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use kube::{
@@ -22,10 +23,7 @@ use super::{
         create,
         object::{ObjectClient, ObjectError, PatchKind, WriteMode},
     },
-    preflight::{
-        dry_run::{self, DryRunError},
-        permissions::ObjectAccess,
-    },
+    preflight::dry_run::{self, DryRunError},
 };
 use manifest::PodParts;
 use soak_api::{
@@ -35,7 +33,6 @@ use soak_api::{
 use soak_limits::clock;
 use soak_net::cluster::{
     Cluster,
-    access::Permission,
     error::{ApiFailure, Class},
     pods::PodSummary,
 };
@@ -169,7 +166,12 @@ impl StepKind for PodStep {
             return StepObservation::Unknown;
         };
         handle.mark_existing();
-        state::evaluate(&pod, &self.accepted_exit_codes, ctx.stop_requested_at.is_some(), now)
+        match state::evaluate(&pod, &self.accepted_exit_codes, ctx.stop_requested_at.is_some(), now) {
+            StepObservation::Pending { reason: reason @ Reason::Starting, .. } => {
+                StepObservation::Pending { reason, message: volumes::describe_wait(self.template.as_ref(), ctx.scope) }
+            }
+            observation => observation,
+        }
     }
 
     async fn confirm_absent(&self, ctx: &StepContext<'_>, handle: Option<&StepHandle>) -> StepObservation {
@@ -260,15 +262,6 @@ impl StepKind for PodStep {
 
     fn object_ref(&self, _ctx: &StepContext<'_>) -> Option<ResourceRef> {
         Some(ResourceRef { api_version: "v1".into(), kind: "Pod".into(), ..ResourceRef::default() })
-    }
-
-    fn permissions(&self, access: &ObjectAccess) -> Vec<Permission> {
-        let mut permissions = access.permissions(&["create", "get", "patch", "delete"]);
-        permissions.push(access.permission("get").with_subresource("log"));
-        if access.remote {
-            permissions.extend(access.permissions(&["list", "watch"]));
-        }
-        permissions
     }
 
     async fn dry_run(&self, ctx: &StepContext<'_>) -> Result<(), DryRunError> {

@@ -1,105 +1,104 @@
-//! Determines the permissions that steps need, so that missing ones are reported before the first cycle.
+//! Checks the permissions of a run before its first step.
 
-use crate::steps::{StepKind, context::StepContext};
-use soak_api::{
-    each_kind,
-    spec::step::{ResourceRef, StepSpec},
-};
+use std::collections::BTreeMap;
+
+use soak_api::Reason;
 use soak_net::cluster::{
-    access::Permission,
-    error::ApiFailure,
-    kinds::{Kind, group_version_kind},
+    Cluster,
+    access::{Permission, describe_missing_permissions},
+    client::Account,
+    connections::RunClusters,
+    error::{ApiFailure, Class},
+    kinds::{group_version_kind, may_be_custom},
+};
+use soak_plan::{
+    Validation,
+    permissions::{Necessity, Requirement},
 };
 
-/// Access of a step to objects of one kind.
-pub(crate) struct ObjectAccess {
-    kind: Kind,
-    namespace: String,
-    name: String,
-    /// Whether the objects are on another cluster. There, the kubeconfig's user needs permission to watch pods.
-    pub(crate) remote: bool,
-}
-
-impl ObjectAccess {
-    /// Returns a permission for all objects of the kind in the namespace.
-    pub(crate) fn permission(&self, verb: &str) -> Permission {
-        Permission::new(
-            verb,
-            &self.kind.resource.group,
-            &self.kind.resource.plural,
-            self.kind.effective_namespace(&self.namespace),
-        )
-    }
-
-    /// Returns permissions for all objects of the kind in the namespace.
-    pub(crate) fn permissions(&self, verbs: &[&str]) -> Vec<Permission> {
-        verbs.iter().map(|verb| self.permission(verb)).collect()
-    }
-
-    /// Returns a permission for this object only, which a role can grant by name. This does not work for `create` and `list`.
-    pub(crate) fn object_permission(&self, verb: &str) -> Permission {
-        self.permission(verb).with_name(&self.name)
-    }
-}
-
-/// Returns the object that a step creates, for [`StepKind::object_ref`].
-pub(crate) fn created_object_ref(ctx: &StepContext<'_>, step: &impl StepSpec) -> Option<ResourceRef> {
-    let reference = ctx.render(&step.created_object()?.reference).ok()?;
-    let text = |field: &str| reference[field].as_str().map(str::to_owned);
-    Some(ResourceRef {
-        api_version: text("apiVersion")?,
-        kind: text("kind")?,
-        name: text("name").unwrap_or_default(),
-        namespace: text("namespace"),
-    })
-}
-
-/// Returns the permissions that a step needs for its object.
-///
-/// # Errors
-///
-/// Returns an error if the kind does not exist or if the API server does not respond.
-pub(crate) async fn required_permissions(
-    ctx: &StepContext<'_>,
-    reference: &ResourceRef,
-) -> Result<Vec<Permission>, ApiFailure> {
-    let ResourceRef { api_version, kind, name, namespace } = reference;
-    let kind = ctx.cluster.kinds.get(&ctx.client()?, &group_version_kind(api_version, kind)).await?;
-    let namespace =
-        namespace.clone().filter(|namespace| !namespace.is_empty()).unwrap_or_else(|| ctx.run.namespace.clone());
-    let access = ObjectAccess { kind, namespace, name: name.clone(), remote: ctx.cluster.is_remote };
-    Ok(each_kind!(&ctx.step.action, step => step.permissions(&access)))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::{collections::BTreeSet, fs};
-
-    use kube::core::{ApiResource, GroupVersionKind};
-
-    use super::*;
-
-    #[test]
-    fn reference_names_verbs_that_validation_requires() {
-        const VERBS: [&str; 6] = ["create", "delete", "get", "list", "patch", "watch"];
-        let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/examples/soakrun.spec.phases.steps");
-        for (kind, text) in soak_api::spec::step::Action::PERMISSIONS {
-            let example = fs::read_to_string(format!("{examples}.{kind}.yaml")).unwrap();
-            let steps: Vec<soak_api::Step> = serde_yaml_ng::from_str(&example).unwrap();
-            let resource = ApiResource::from_gvk(&GroupVersionKind::gvk("apps", "v1", "Deployment"));
-            let access = ObjectAccess {
-                kind: Kind { resource, namespaced: true, watchable: true, scalable: true },
-                namespace: "shop".into(),
-                name: "shop".into(),
-                remote: true,
-            };
-            let actions = steps.iter().filter_map(|step| step.body.action()).filter(|action| action.kind() == *kind);
-            let required: BTreeSet<String> = actions
-                .flat_map(|action| each_kind!(&action, step => step.permissions(&access)))
-                .map(|it| it.verb)
-                .collect();
-            let named = VERBS.into_iter().filter(|verb| text.contains(&format!("`{verb}`")));
-            assert_eq!(named.map(str::to_owned).collect::<BTreeSet<_>>(), required, "{kind}: {text}");
+/// Checks the requirements that belong to one of the clusters. `may_get_crds` says whether the setup can install kinds there.
+pub(super) async fn check(
+    requirements: &[&Requirement],
+    account: &Account,
+    (name, cluster): (&str, &Cluster),
+    may_get_crds: bool,
+) -> Result<(), Validation> {
+    let mut permissions: BTreeMap<Permission, String> = BTreeMap::new();
+    for requirement in requirements {
+        let describe = |failure: &ApiFailure| format!("{}: {}", requirement.field, failure.message);
+        let is_custom = may_be_custom(&group_version_kind(&requirement.api_version, &requirement.kind));
+        match add_permissions(&mut permissions, requirement, account, cluster).await {
+            Ok(()) => {}
+            Err(failure) if failure.is_not_found() && (!requirement.needs_kind || may_get_crds && is_custom) => {}
+            Err(failure) => return Err(reject(&failure, describe(&failure))),
         }
     }
+    match describe_missing_permissions(cluster, name, account, &permissions).await {
+        Ok(None) => Ok(()),
+        Ok(Some(message)) => Err(Validation::NotYet { reason: Reason::PermissionDenied, message }),
+        Err(failure) => Err(reject(&failure, failure.message.clone())),
+    }
+}
+
+fn reject(failure: &ApiFailure, message: String) -> Validation {
+    if failure.class == Class::Invalid {
+        return Validation::Invalid { reason: Reason::InvalidSpec, message };
+    }
+    Validation::NotYet { reason: failure.class.reason(), message }
+}
+
+/// Returns a warning for each consequence of missing permissions with which the run can start. Ignores failed requests.
+pub async fn permission_warnings(
+    requirements: &[Requirement],
+    account: &Account,
+    clusters: &RunClusters,
+) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (name, cluster) in clusters.all() {
+        let mut by_necessity: BTreeMap<Necessity, BTreeMap<Permission, String>> = BTreeMap::new();
+        for requirement in on_cluster(requirements, clusters, cluster).filter(|it| it.necessity != Necessity::Required)
+        {
+            _ = add_permissions(by_necessity.entry(requirement.necessity).or_default(), requirement, account, cluster)
+                .await;
+        }
+        for (necessity, permissions) in by_necessity {
+            if let Ok(Some(missing)) = describe_missing_permissions(cluster, name, account, &permissions).await {
+                warnings.push(format!("The {missing}, so {}", necessity.consequence()));
+            }
+        }
+    }
+    warnings
+}
+
+/// Returns the requirements that belong to a cluster.
+pub(super) fn on_cluster<'a>(
+    requirements: &'a [Requirement],
+    clusters: &'a RunClusters,
+    cluster: &'a Cluster,
+) -> impl Iterator<Item = &'a Requirement> {
+    requirements
+        .iter()
+        .filter(|it| clusters.get(&it.cluster).is_ok_and(|it| it.watches.is_same_cluster(&cluster.watches)))
+}
+
+/// Adds the permissions of a requirement, each with the first field that needs it.
+async fn add_permissions(
+    permissions: &mut BTreeMap<Permission, String>,
+    requirement: &Requirement,
+    account: &Account,
+    cluster: &Cluster,
+) -> Result<(), ApiFailure> {
+    let client =
+        cluster.clients.client(account).map_err(|error| ApiFailure::definite(Class::Invalid, error.to_string()))?;
+    let (mut requirement, fallback) = (requirement, requirement.fallback());
+    let mut kind = cluster.kinds.get(&client, &group_version_kind(&requirement.api_version, &requirement.kind)).await;
+    if let Some(fallback) = fallback.as_ref().filter(|_| kind.as_ref().is_err_and(ApiFailure::is_not_found)) {
+        requirement = fallback;
+        kind = cluster.kinds.get(&client, &group_version_kind(&fallback.api_version, &fallback.kind)).await;
+    }
+    let kind = kind?;
+    for permission in requirement.permissions(&kind.resource.plural, kind.namespaced, &account.namespace) {
+        permissions.entry(permission).or_insert_with(|| requirement.field.clone());
+    }
+    Ok(())
 }

@@ -9,7 +9,7 @@ use futures::{FutureExt, StreamExt, future::BoxFuture, stream};
 use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::Api;
 
-use super::{dry_run::DryRunError, permissions::required_permissions};
+use super::{dry_run::DryRunError, permissions};
 use crate::steps::{
     StepKind,
     context::{RunIdentity, StepContext, StepSettings},
@@ -20,27 +20,27 @@ use soak_expr::Scope;
 use soak_limits::{clock, fair};
 use soak_net::cluster::{
     Cluster,
-    access::{Permission, describe_missing_permissions},
     connections::RunClusters,
     error::{ApiFailure, Class},
-    kinds::{group_version_kind, may_be_custom},
+    kinds::group_version_kind,
 };
-use soak_plan::{Plan, StepKey, Validation, run::StepPlan};
+use soak_plan::{Plan, StepKey, Validation, permissions::Requirement, run::StepPlan};
 
 /// Maximum number of concurrent dry runs.
 const CONCURRENCY: usize = 4;
 
-/// Checks with the run's service account that the API server will accept all steps: namespaces, service account, kinds and permissions.
+/// Checks with the run's service account that the API server will accept all steps: namespaces, service account, kinds and `requirements`.
 /// Steps whose expressions can be evaluated with the sample variables in `scope` are also validated with a server-side dry run. Changes
 /// nothing in the cluster.
 pub async fn validate(
     plan: &Plan,
+    requirements: &[Requirement],
     run: &RunIdentity,
     scope: &Scope,
     clusters: &RunClusters,
     settings: &StepSettings,
 ) -> Validation {
-    match run_checks(plan, run, scope, clusters, settings).await {
+    match run_checks(plan, requirements, run, scope, clusters, settings).await {
         Ok(()) => Validation::Accepted,
         Err(validation) => validation,
     }
@@ -48,6 +48,7 @@ pub async fn validate(
 
 async fn run_checks(
     plan: &Plan,
+    requirements: &[Requirement],
     run: &RunIdentity,
     scope: &Scope,
     clusters: &RunClusters,
@@ -105,7 +106,9 @@ async fn run_checks(
         let contexts_on_cluster =
             || contexts.iter().filter(|ctx| ctx.cluster.watches.is_same_cluster(&cluster.watches));
         // First, because users without permissions must not learn whether a namespace exists.
-        check_permissions(contexts_on_cluster(), cluster_name, created_on(cluster)).await?;
+        let required: Vec<&Requirement> = permissions::on_cluster(requirements, clusters, cluster).collect();
+        permissions::check(&required, &run.account(), (cluster_name, cluster), created_on(cluster).may_have_crds)
+            .await?;
         check_namespaces(contexts_on_cluster(), cluster, created_on(cluster)).await?;
     }
     // Boxed, because the compiler can't prove a stream of borrowing closures to be Send.
@@ -219,43 +222,6 @@ async fn check_namespaces<'a>(
     Ok(())
 }
 
-async fn check_permissions<'a>(
-    contexts: impl Iterator<Item = &'a StepContext<'a>>,
-    cluster_name: &str,
-    created: &CreatedObjects,
-) -> Result<(), Validation> {
-    let mut permissions: BTreeMap<Permission, String> = BTreeMap::new();
-    let mut first = None;
-    for ctx in contexts {
-        first = first.or(Some(ctx));
-        let Reference::Known(it) = object_ref(ctx) else { continue };
-        match required_permissions(ctx, &it).await {
-            Ok(all) => all.into_iter().for_each(|permission| {
-                permissions.entry(permission).or_insert_with(|| ctx.step.field.clone());
-            }),
-            Err(failure)
-                if failure.is_not_found()
-                    && created.may_have_crds
-                    && may_be_custom(&group_version_kind(&it.api_version, &it.kind)) => {}
-            Err(failure) if failure.class == Class::Invalid => {
-                return Err(invalid(ctx, Reason::InvalidSpec, &failure.message));
-            }
-            Err(failure) => {
-                return Err(retry_later(failure.class.reason(), format!("{}: {}", ctx.step.field, failure.message)));
-            }
-        }
-    }
-    let Some(first) = first else { return Ok(()) };
-    match describe_missing_permissions(first.cluster, cluster_name, &first.run.account(), &permissions).await {
-        Ok(None) => Ok(()),
-        Ok(Some(message)) => Err(retry_later(Reason::PermissionDenied, message)),
-        Err(failure) if failure.class == Class::Invalid => {
-            Err(Validation::Invalid { reason: Reason::InvalidSpec, message: failure.message })
-        }
-        Err(failure) => Err(retry_later(failure.class.reason(), failure.message)),
-    }
-}
-
 async fn dry_run_step(ctx: &StepContext<'_>, created: &CreatedObjects) -> Result<(), Validation> {
     let result = each_kind!(&ctx.step.action, step => step.dry_run(ctx).await);
     let failure = match result {
@@ -354,7 +320,8 @@ mod tests {
             ],
             "phases": [{"name": "p", "steps": [{"name": "s", "sleep": {"duration": "1s"}}]}],
         });
-        let plan = Plan::parse(&serde_json::from_value(spec).unwrap()).unwrap();
+        let spec = serde_json::from_value(spec).unwrap();
+        let plan = Plan::parse(&spec).unwrap();
         let (mut operator_cluster, paths) = cluster("operator");
         operator_cluster.is_remote = false;
         let health = ClusterObservation { reachable: true, ..ClusterObservation::default() };
@@ -367,7 +334,8 @@ mod tests {
         let [name, namespace, uid, service_account] = ["r", "n", "u", "soak"].map(str::to_owned);
         let run = RunIdentity { name, namespace, uid, service_account };
         let settings = StepSettings::default();
-        let validation = validate(&plan, &run, &Scope::new(), &clusters, &settings).await;
+        let requirements = soak_plan::permissions::for_run(&spec, &plan, &Scope::new()).known;
+        let validation = validate(&plan, &requirements, &run, &Scope::new(), &clusters, &settings).await;
         assert!(
             matches!(&validation, Validation::NotYet { message, .. } if message.contains("kind X does not exist")),
             "{validation:?}"

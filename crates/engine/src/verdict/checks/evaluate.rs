@@ -93,11 +93,13 @@ pub(super) struct Measured {
     pub(super) remark: String,
     /// Number of samples, if the statistic uses only those of one pod.
     pub(super) samples: Option<u64>,
+    /// Name of that pod or series.
+    pub(super) worst: Option<String>,
 }
 
 impl From<Measurement> for Measured {
     fn from(measurement: Measurement) -> Self {
-        Self { measurement, verdict: None, subject: String::new(), remark: String::new(), samples: None }
+        Self { measurement, verdict: None, subject: String::new(), remark: String::new(), samples: None, worst: None }
     }
 }
 
@@ -143,6 +145,8 @@ impl Evaluation<'_> {
         let evidence = Evidence {
             metric: metric.name.clone(),
             statistic: Some(*statistic),
+            unit: self.check.unit.to_owned(),
+            subject: measured.as_ref().and_then(|it| it.worst.clone()),
             value: part(|it| it.value),
             low: part(|it| it.low),
             high: part(|it| it.high),
@@ -315,9 +319,7 @@ impl Evaluation<'_> {
             };
             return Some(format!("; in {unusable} of the cycles, {cause}"));
         };
-        if matches!(self.check.metric.source, MetricSource::Usage { .. })
-            && monitor::samples(monitor, self.status, &self.context.observations.monitors).1.pods().len() >= MAX_PODS
-        {
+        if matches!(self.check.metric.source, MetricSource::Usage { .. }) && self.may_lack_pods(monitor) {
             return Some(format!("; pods may be missing, because the monitor keeps the resources of only {MAX_PODS}"));
         }
         let expected = u64::try_from((end.max(self.context.now) - start).num_milliseconds()).ok()?
@@ -333,12 +335,23 @@ impl Evaluation<'_> {
         (self.samples.values.count() == 0).then(|| "; the monitor found nothing to evaluate".into())
     }
 
+    /// Returns whether a monitor may have dropped a pod that would change the outcome.
+    fn may_lack_pods(&self, monitor: &MonitorPlan) -> bool {
+        let (_, pods) = monitor::samples(monitor, self.status, &self.context.observations.monitors);
+        // Of the pods that have ended, the monitor keeps those that are worst for these checks.
+        let keeps_worst = self.check.statistic == Statistic::GrowthPerHour || counts_restarts(self.check);
+        if keeps_worst { pods.is_crowded() } else { pods.pods().len() >= MAX_PODS }
+    }
+
     fn explain_unknown(&self, count: u64) -> String {
         let (CheckPlan { metric, min_samples, .. }, baseline) = (self.check, &self.state.baseline);
         match self.check.statistic {
             _ if count == 0 && matches!(metric.source, MetricSource::Output { .. }) && self.check.per.is_none() => {
                 let is_merged = metric.name.contains("/*");
                 let subject = if is_merged { "the steps never all" } else { "the step never" };
+                if self.samples.problems.count() == 0 {
+                    return "it has no samples yet, because the step has not run".into();
+                }
                 format!("{subject} returned this output as a number or a histogram")
             }
             _ if count == 0

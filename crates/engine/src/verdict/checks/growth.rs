@@ -55,6 +55,7 @@ fn measure_worst(
         count => format!(" ({count} of {} {plural} had too few samples or only warmed up)", subjects.len()),
     };
     let mut measured = describe(check, &growth, format!(" in {noun} {}{life}{ignored}", names[subject]), Some(samples));
+    measured.worst = Some(names[subject].clone());
     if let Some(restless) = restless {
         measured.remark = format!("; {noun} {} restarted too often to be judged", names[restless]);
     }
@@ -76,5 +77,5 @@ fn describe(check: &CheckPlan, growth: &Growth, mut subject: String, samples: Op
         (.., Verdict::Inconclusive) => "; the samples vary too much, so a decision needs a longer run".into(),
         _ => String::new(),
     };
-    Measured { measurement: growth.per_hour, verdict: Some(growth.verdict), subject, remark, samples }
+    Measured { measurement: growth.per_hour, verdict: Some(growth.verdict), subject, remark, samples, worst: None }
 }

@@ -1,8 +1,8 @@
-//! Charts of the HTML report, as SVG.
+//! Small charts of the page, as SVG. They need no script.
 //!
 //! This folder may use the data of a report.
 
-pub(crate) mod load_plots;
+pub(crate) mod bars;
+pub(crate) mod phases;
 pub(crate) mod plots;
 pub(crate) mod svg;
-pub(crate) mod timeline;

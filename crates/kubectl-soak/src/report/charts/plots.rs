@@ -1,89 +1,23 @@
-//! Box plots and plots of metrics over the cycles.
+//! Plots of metrics over the cycles, and of samples over time.
 
-use super::svg::{Scale, Svg, shorten};
+use super::svg::{Scale, Svg};
 use crate::report::{
     document::{DriftDirection, MetricReport},
     format,
     series::Series,
 };
-use soak_analysis::{Spread, percentile, spread};
+use soak_analysis::percentile;
+use soak_api::records::BucketRecord;
 
-const WIDTH: f64 = 960.0;
-/// Width of the labels on the left of box plots.
-const LEFT_MARGIN: f64 = 190.0;
-const RIGHT_MARGIN: f64 = 14.0;
-const ROW_HEIGHT: f64 = 44.0;
-/// Maximum number of outliers in a box plot.
-const MAX_OUTLIERS: usize = 200;
 /// Maximum number of points in a plot.
 const MAX_POINTS: usize = 600;
 /// Maximum number of values for which a plot uses large points.
 const MAX_LARGE_POINTS: usize = 60;
 
-/// Draws box plots of durations on a common scale, each with the baseline below. Returns an empty string if there are no values.
-pub(crate) fn draw_boxes(metrics: &[&Series], before: &[Series]) -> String {
-    let rows: Vec<(&Series, Vec<f64>, Vec<f64>)> = metrics
-        .iter()
-        .map(|series| {
-            let old = before.iter().find(|old| old.name == series.name).map(Series::sorted).unwrap_or_default();
-            (*series, series.sorted(), old)
-        })
-        .filter(|(_, values, _)| !values.is_empty())
-        .collect();
-    let highest = rows.iter().flat_map(|(_, new, old)| [new.last(), old.last()]).flatten();
-    let highest = highest.copied().fold(0.0, f64::max);
-    if rows.is_empty() {
-        return String::new();
-    }
-    #[expect(clippy::cast_precision_loss, reason = "a spec has at most 32 phases")]
-    let height = rows.len() as f64 * ROW_HEIGHT + 30.0;
-    let scale = Scale::new((0.0, highest), (LEFT_MARGIN, WIDTH - RIGHT_MARGIN));
-    let mut svg = Svg::new(WIDTH, height, &format!("Durations of {} phases as box plots", rows.len()));
-    for tick in scale.ticks(8) {
-        svg.line("grid", (scale.at(tick), 4.0), (scale.at(tick), height - 24.0));
-        svg.text("tick", (scale.at(tick), height - 8.0), &format::duration(tick));
-    }
-    let mut y = 6.0;
-    for (series, new, old) in &rows {
-        svg.text("label", (LEFT_MARGIN - 10.0, y + 21.0), &shorten(&series.name, 28));
-        let (class, offset) = if old.is_empty() { ("box", 8.0) } else { ("box", 2.0) };
-        draw_box(&mut svg, &scale, class, y + offset, new);
-        draw_box(&mut svg, &scale, "box before", y + 20.0, old);
-        y += ROW_HEIGHT;
-    }
-    svg.finish()
-}
-
-/// Draws a box with whiskers and outliers. Its height is 16.
-fn draw_box(svg: &mut Svg, scale: &Scale, class: &str, y: f64, sorted: &[f64]) {
-    let Some(figures) = spread(sorted) else { return };
-    let Spread { q1, median, q3, whisker_low, whisker_high, .. } = figures;
-    let hint = format!(
-        "{} values: quartiles {}, {}, {}; whiskers {} and {}; largest {}",
-        figures.count,
-        format::duration(q1),
-        format::duration(median),
-        format::duration(q3),
-        format::duration(whisker_low),
-        format::duration(whisker_high),
-        format::duration(figures.max)
-    );
-    let middle = y + 8.0;
-    svg.line("whisker", (scale.at(whisker_low), middle), (scale.at(q1), middle));
-    svg.line("whisker", (scale.at(q3), middle), (scale.at(whisker_high), middle));
-    for end in [whisker_low, whisker_high] {
-        svg.line("whisker", (scale.at(end), y + 4.0), (scale.at(end), y + 12.0));
-    }
-    svg.rect(class, (scale.at(q1), y), ((scale.at(q3) - scale.at(q1)).max(2.0), 16.0), &hint);
-    svg.line("median", (scale.at(median), y), (scale.at(median), y + 16.0));
-    let outliers = sorted.iter().rev().filter(|value| figures.is_outlier(**value)).take(MAX_OUTLIERS);
-    svg.dots("dot outlier", outliers.map(|value| (scale.at(*value), middle)));
-}
-
 /// Size of a small plot, and the ranges of its axes.
 pub(crate) const PLOT_SIZE: (f64, f64) = (460.0, 176.0);
 pub(crate) const PLOT_X: (f64, f64) = (78.0, 450.0);
-const PLOT_Y: (f64, f64) = (150.0, 10.0);
+pub(crate) const PLOT_Y: (f64, f64) = (150.0, 10.0);
 /// Minimum range of a vertical scale, relative to the largest value. Labels have about three digits, so those of a smaller range would be equal.
 const MIN_RANGE: f64 = 0.12;
 
@@ -96,14 +30,14 @@ pub(crate) fn value_scale(low: f64, high: f64) -> Scale {
 
 /// Draws the horizontal grid lines with their labels.
 pub(crate) fn draw_grid(svg: &mut Svg, y: &Scale, unit: &str) {
-    for tick in y.ticks(6) {
+    for tick in y.ticks_in(5, unit) {
         svg.line("grid", (PLOT_X.0, y.at(tick)), (PLOT_X.1, y.at(tick)));
         svg.text("label", (PLOT_X.0 - 6.0, y.at(tick) + 4.0), &format::value(tick, unit));
     }
 }
 
 /// Draws a metric over the cycles, with its median, 95th percentile and drift. A band shows the central 90 % of the baseline.
-pub(crate) fn draw_series(series: &Series, metric: &MetricReport, before: Option<&Series>) -> String {
+pub(crate) fn draw_series(series: &Series, metric: &MetricReport, before: Option<&Series>, limits: &[Limit]) -> String {
     let old = before.map(Series::sorted).unwrap_or_default();
     let band = percentile(&old, 0.05).zip(percentile(&old, 0.95));
     let unknown = series.unknown.iter().step_by(series.unknown.len() / MAX_POINTS + 1).copied();
@@ -112,7 +46,10 @@ pub(crate) fn draw_series(series: &Series, metric: &MetricReport, before: Option
     let low = band.map_or(metric.min, |(low, _)| low.min(metric.min));
     let high = band.map_or(metric.max, |(_, high)| high.max(metric.max));
     let x = Scale::new((f64::from(first), f64::from(last)), PLOT_X);
-    let y = value_scale(low, high);
+    let hours = series.hours.last().zip(series.hours.first()).map_or(0.0, |(last, first)| last - first);
+    let lines: Vec<_> =
+        limits.iter().map(|limit| limit.line(series.values.first().copied().unwrap_or(0.0), hours)).collect();
+    let y = scale_with(low, high, &lines);
     let title = format!(
         "{} over {} cycles: median {}, 95th percentile {}",
         series.name,
@@ -146,6 +83,7 @@ pub(crate) fn draw_series(series: &Series, metric: &MetricReport, before: Option
     svg.line("median", (PLOT_X.0, y.at(metric.p50.value)), (PLOT_X.1, y.at(metric.p50.value)));
     svg.line("p95", (PLOT_X.0, y.at(metric.p95.value)), (PLOT_X.1, y.at(metric.p95.value)));
     draw_slope(&mut svg, series, metric, &x, &y);
+    draw_limits(&mut svg, &y, limits, &lines, &metric.unit);
     svg.finish()
 }
 
@@ -176,6 +114,66 @@ fn select_points(series: &Series) -> impl Iterator<Item = usize> {
         let maximum = maximum.filter(|maximum| Some(*maximum) != minimum);
         minimum.into_iter().chain(maximum)
     })
+}
+
+/// Threshold of a check in a plot.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Limit {
+    Level(f64),
+    /// Allowed growth, which is drawn from the first value.
+    PerHour(f64),
+}
+
+impl Limit {
+    /// Returns the values at the left and the right end of a plot.
+    fn line(self, first: f64, hours: f64) -> (f64, f64) {
+        match self {
+            Self::Level(level) => (level, level),
+            Self::PerHour(slope) => (first, first + slope * hours),
+        }
+    }
+}
+
+fn scale_with(low: f64, high: f64, lines: &[(f64, f64)]) -> Scale {
+    let ends = lines.iter().flat_map(|(left, right)| [*left, *right]);
+    value_scale(ends.clone().fold(low, f64::min), ends.fold(high, f64::max))
+}
+
+fn draw_limits(svg: &mut Svg, y: &Scale, limits: &[Limit], lines: &[(f64, f64)], unit: &str) {
+    for (limit, (left, right)) in limits.iter().zip(lines) {
+        let label = match limit {
+            Limit::Level(level) => format!("limit {}", format::value(*level, unit)),
+            Limit::PerHour(slope) => format!("allowed: {} per hour", format::value(*slope, unit)),
+        };
+        svg.line("threshold", (PLOT_X.0, y.at(*left)), (PLOT_X.1, y.at(*right)));
+        svg.text("label halo", (PLOT_X.1, (y.at(*right) - 5.0).max(PLOT_Y.1 + 12.0)), &label);
+    }
+}
+
+/// Draws the mean and the range of the samples in each interval. Returns an empty string without samples.
+#[expect(clippy::cast_precision_loss, reason = "milliseconds since 1970 are below 2^53")]
+pub(crate) fn draw_samples(name: &str, buckets: &[BucketRecord], unit: &str, limits: &[Limit]) -> String {
+    let buckets = &buckets[..buckets.len().min(MAX_POINTS)];
+    let (Some(first), Some(last)) = (buckets.first(), buckets.last()) else { return String::new() };
+    let seconds = |millis: i64| millis.saturating_sub(first.0) as f64 / 1e3;
+    let low = buckets.iter().map(|bucket| f64::from(bucket.2)).fold(f64::INFINITY, f64::min);
+    let high = buckets.iter().map(|bucket| f64::from(bucket.4)).fold(f64::NEG_INFINITY, f64::max);
+    let lines: Vec<_> = limits.iter().map(|limit| limit.line(first.3.into(), seconds(last.0) / 3_600.0)).collect();
+    let (x, y) = (Scale::new((0.0, seconds(last.0)), PLOT_X), scale_with(low, high, &lines));
+    let samples: u64 = buckets.iter().map(|bucket| u64::from(bucket.1)).sum();
+    let title = format!("{name}: {samples} samples over {}", format::duration(seconds(last.0)));
+    let mut svg = Svg::new(PLOT_SIZE.0, PLOT_SIZE.1, &title);
+    draw_grid(&mut svg, &y, unit);
+    for tick in x.time_ticks(5) {
+        svg.text("tick", (x.at(tick).min(PLOT_X.1 - 12.0), PLOT_SIZE.1 - 8.0), &format::duration(tick));
+    }
+    for (from, _, minimum, _, maximum) in buckets {
+        let at = x.at(seconds(*from));
+        svg.line("range", (at, y.at(f64::from(*minimum))), (at, y.at(f64::from(*maximum))));
+    }
+    svg.dots("dot few", buckets.iter().map(|bucket| (x.at(seconds(bucket.0)), y.at(f64::from(bucket.3)))));
+    draw_limits(&mut svg, &y, limits, &lines, unit);
+    svg.finish()
 }
 
 #[cfg(test)]

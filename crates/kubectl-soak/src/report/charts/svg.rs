@@ -1,5 +1,6 @@
 //! SVG drawings with axes. Colors are CSS classes of the page, so that they adapt to light and dark mode.
 
+use soak_api::unit::{Dimension, Unit};
 use std::fmt::Write;
 
 /// SVG drawing. The origin of its coordinates is the upper left corner.
@@ -49,22 +50,6 @@ impl Svg {
         }
     }
 
-    /// Adds a line through points. It has a gap at each `None`.
-    pub(crate) fn curve(&mut self, class: &str, points: impl IntoIterator<Item = Option<(f64, f64)>>) {
-        let (mut path, mut is_drawing) = (String::new(), false);
-        for point in points {
-            let _ = match point {
-                Some((x, y)) if is_drawing => write!(path, "L{x:.1} {y:.1}"),
-                Some((x, y)) => write!(path, "M{x:.1} {y:.1}h0"),
-                None => Ok(()),
-            };
-            is_drawing = point.is_some();
-        }
-        if !path.is_empty() {
-            self.push(format_args!(r#"<path class="{class}" d="{path}"/>"#));
-        }
-    }
-
     fn push(&mut self, text: std::fmt::Arguments<'_>) {
         // Writing to a string can't fail.
         let _ = self.body.write_fmt(text);
@@ -83,7 +68,7 @@ impl Svg {
 /// Escapes text for HTML elements and attributes. Removes control characters, which XML doesn't allow.
 pub(crate) fn escape(text: &str) -> String {
     let mut result = String::with_capacity(text.len());
-    for c in text.chars() {
+    for c in soak_api::text::without_colors(text).chars() {
         match c {
             '&' => result.push_str("&amp;"),
             '<' => result.push_str("&lt;"),
@@ -134,6 +119,20 @@ impl Scale {
     /// Returns about `count` round numbers in the range.
     pub(crate) fn ticks(&self, count: u32) -> Vec<f64> {
         self.round_ticks(count, &[1.0, 2.0, 5.0, 10.0])
+    }
+
+    /// Returns about `count` values in the range that are round when they are formatted in their unit.
+    pub(crate) fn ticks_in(&self, count: u32, unit: &str) -> Vec<f64> {
+        let unit = Unit::from_symbol(unit);
+        let largest = unit.to_base(self.low.abs().max(self.high.abs()));
+        let size = unit.express(match unit.dimension() {
+            Dimension::Size => 1_024_f64.powf(largest.max(1.0).log(1_024.0).floor()),
+            Dimension::Time if largest >= 3.0 * 3_600.0 => 3_600.0,
+            Dimension::Time if largest >= 180.0 => 60.0,
+            _ => return self.ticks(count),
+        });
+        let inner = Self { low: self.low / size, high: self.high / size, ..*self };
+        inner.ticks(count).into_iter().map(|tick| tick * size).collect()
     }
 
     /// Returns about `count` round times in the range, in seconds.

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::cases::{TestCase, section_name, test_suites};
 use crate::report::{ReportError, document::Report, failures::failed_attempts, records::RunRecords};
-use soak_api::{checkpoint::Outcome, records::CycleRecord};
+use soak_api::{checkpoint::Outcome, records::CycleRecord, text::without_colors};
 
 pub(crate) fn render(report: &Report, run: &RunRecords) -> Result<String, ReportError> {
     let suites = test_suites(report, run);
@@ -65,13 +65,14 @@ fn render_case(report: &Report, section: Option<&CycleRecord>, case: &TestCase<'
         "flaky": status == "passed" && retries > 0,
     });
     if status != "passed" && !case.message.is_empty() {
-        test["message"] = json!(format!("{}: {}", case.reason, case.message));
+        test["message"] = json!(without_colors(&format!("{}: {}", case.reason, case.message)));
     } else if let Some(attempt) = case.step.and_then(|step| failed_attempts(step).last()) {
-        test["message"] = json!(format!("attempt {}: {}: {}", attempt.attempt, attempt.reason, attempt.message));
+        test["message"] =
+            json!(without_colors(&format!("attempt {}: {}: {}", attempt.attempt, attempt.reason, attempt.message)));
     }
     let Some(step) = case.step else { return test };
     if let Some(log) = step.log.as_ref().filter(|_| status == "failed" || status == "other") {
-        test["stdout"] = json!(log.text.lines().collect::<Vec<_>>());
+        test["stdout"] = json!(log.text.lines().map(without_colors).collect::<Vec<_>>());
     }
     if let Some(started) = step.started_at {
         test["start"] = json!(started.timestamp_millis());

@@ -1,0 +1,257 @@
+//! Reads the logs, events and states of pods of the system under test, with the permissions of the run. Nothing is redacted yet.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeSet, VecDeque},
+    time::Duration,
+};
+
+use chrono::{DateTime, SecondsFormat, SubsecRound, Utc};
+use futures::future::join_all;
+use k8s_openapi::api::core::v1::{Event, Pod};
+use kube::{
+    Api, Client, ResourceExt,
+    api::{ApiResource, DynamicObject, ListParams, LogParams},
+};
+use serde_json::Value;
+use tokio::time::timeout;
+
+use crate::{
+    log_lines::{KEPT_BYTES, LogLines},
+    monitors::pods::containers,
+};
+use soak_api::{
+    names::label,
+    records::{EventRecord, PodContainerRecord, PodRecord},
+    spec::selector::Selector,
+    text,
+};
+use soak_net::cluster::{
+    error::{ApiFailure, Class},
+    object::is_path_segment,
+    pages::Pages,
+};
+
+/// Maximum number of pods in a record.
+pub const MAX_PODS: usize = 8;
+/// Maximum number of events in a record.
+pub const MAX_EVENTS: usize = 30;
+/// Maximum number of containers of a pod.
+const MAX_CONTAINERS: usize = 3;
+/// Maximum numbers of pods and events that are listed.
+const MAX_LISTED: (usize, usize) = (200, 2_000);
+/// Number of lines at the end of a log that are read.
+const READ_LINES: i64 = 10_000;
+/// Number of lines of a log that are kept.
+const KEPT_LINES: usize = 50;
+/// Number of lines that are kept of those that differ only in numbers.
+const SIMILAR_LINES: usize = 3;
+/// Maximum duration of reading one log.
+const LOG_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Selected pods of one namespace.
+pub struct SystemPods {
+    client: Client,
+    namespace: String,
+    /// Pods that are not ready or have restarted come first, and then the newest ones.
+    pods: Vec<DynamicObject>,
+}
+
+impl SystemPods {
+    /// Lists the pods. `client` must act as the run's service account, and `namespace` must be a valid name.
+    pub async fn list(client: Client, namespace: &str, selector: &Selector) -> Result<Self, ApiFailure> {
+        let api = Api::namespaced_with(client.clone(), namespace, &ApiResource::erase::<Pod>(&()));
+        let mut pages = Pages::new(&api, ListParams::default().labels_from(selector), MAX_LISTED.0);
+        let mut pods: Vec<DynamicObject> = Vec::new();
+        while let Some(page) = pages.next().await? {
+            pods.extend(page);
+            pods.retain(|pod| is_path_segment(&pod.name_any()) && !pod.labels().contains_key(label::WORKER));
+            pods.sort_by_key(|pod| {
+                (is_ready(pod) && containers(pod).into_iter().all(is_healthy), Reverse(pod.creation_timestamp()))
+            });
+            pods.truncate(MAX_PODS);
+        }
+        Ok(Self { client, namespace: namespace.to_owned(), pods })
+    }
+
+    /// Returns the names of the Secrets that the pods use.
+    pub fn secret_names(&self) -> BTreeSet<String> {
+        let names = self.pods.iter().flat_map(|pod| soak_plan::permissions::referenced_secrets(&pod.data["spec"]));
+        names.filter(|name| is_path_segment(name)).collect()
+    }
+
+    /// Returns up to `limit` pods with their logs since a time. Adds the first failure to read a log to `problems`.
+    pub async fn describe(&self, limit: usize, since: DateTime<Utc>, problems: &mut Vec<String>) -> Vec<PodRecord> {
+        let api: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
+        let (mut records, mut failure): (Vec<PodRecord>, _) =
+            (self.pods.iter().take(limit).map(describe_pod).collect(), None);
+        for PodRecord { name, containers, .. } in &mut records {
+            for container in containers {
+                let read = |previous: bool| read_log(&api, name, &container.name, (!previous).then_some(since));
+                let has_previous = !container.last_state.is_empty();
+                let logs = join_all([false].into_iter().chain(has_previous.then_some(true)).map(read)).await;
+                for (log, result) in [&mut container.log, &mut container.previous_log].into_iter().zip(logs) {
+                    match result {
+                        Ok(text) => *log = text,
+                        // The container has not started, or was removed.
+                        Err(ApiFailure { class: Class::NotFound | Class::Invalid, .. }) => {}
+                        Err(error) => {
+                            failure.get_or_insert_with(|| format!("failed to read the log of pod {name}: {error}"));
+                        }
+                    }
+                }
+                // While a container waits for its restart, both logs are the same.
+                if container.previous_log.ends_with(&container.log) {
+                    container.log.clear();
+                }
+            }
+        }
+        problems.extend(failure);
+        records
+    }
+
+    /// Returns the events of the pods since a time, and those of deleted pods of the same controller. Warnings are preferred.
+    pub async fn events(&self, since: DateTime<Utc>) -> Result<Vec<EventRecord>, ApiFailure> {
+        let is_selected = |name: &str| {
+            let is_sibling =
+                |pod: &DynamicObject| pod.metadata.generate_name.as_ref().is_some_and(|it| name.starts_with(it));
+            self.pods.iter().any(|pod| pod.metadata.name.as_deref() == Some(name) || is_sibling(pod))
+        };
+        let api = Api::namespaced_with(self.client.clone(), &self.namespace, &ApiResource::erase::<Event>(&()));
+        let mut pages = Pages::new(&api, ListParams::default().fields("involvedObject.kind=Pod"), MAX_LISTED.1);
+        let mut events = Vec::new();
+        while let Some(page) = pages.next().await? {
+            let page = page.iter().filter_map(describe_event);
+            events.extend(page.filter(|event| event.at >= since.trunc_subsecs(0) && is_selected(&event.pod)));
+            events.sort_by_key(|event| Reverse((event.is_warning, event.at)));
+            events.truncate(MAX_EVENTS);
+        }
+        Ok(events)
+    }
+}
+
+/// Returns the end of the log since a time. Without a time, reads the log of the previous container.
+async fn read_log(
+    api: &Api<Pod>,
+    pod: &str,
+    container: &str,
+    since: Option<DateTime<Utc>>,
+) -> Result<String, ApiFailure> {
+    let (container, previous) = (Some(container.to_owned()), since.is_none());
+    let params = LogParams { container, previous, tail_lines: Some(READ_LINES), ..LogParams::default() };
+    let mut kept = DistinctLines::default();
+    let read = async {
+        let mut log = LogLines::open(api, pod, params, since).await?;
+        while let Some((at, line)) = log.next().await? {
+            kept.push(at, &line);
+        }
+        Ok::<_, ApiFailure>(())
+    };
+    timeout(LOG_TIMEOUT, read)
+        .await
+        .map_err(|_| ApiFailure::definite(Class::Transient, "the node did not respond in time"))??;
+    Ok(kept.0.into_iter().map(|(_, line)| line + "\n").collect())
+}
+
+/// Last lines of a log with their patterns. An access log would otherwise displace the one line that explains a failure.
+#[derive(Default)]
+struct DistinctLines(VecDeque<(String, String)>);
+
+impl DistinctLines {
+    fn push(&mut self, at: DateTime<Utc>, line: &str) {
+        let line = text::cut(line, KEPT_BYTES);
+        let pattern = text::pattern(&line);
+        let oldest_similar = (0..self.0.len()).rev().filter(|index| self.0[*index].0 == pattern).nth(SIMILAR_LINES - 1);
+        if let Some(index) = oldest_similar.or((self.0.len() >= KEPT_LINES).then_some(0)) {
+            self.0.remove(index);
+        }
+        self.0.push_back((pattern, format!("{} {line}", at.to_rfc3339_opts(SecondsFormat::Millis, true))));
+    }
+}
+
+fn field(value: &Value) -> String {
+    text::cut(value.as_str().unwrap_or_default(), KEPT_BYTES)
+}
+
+fn join(parts: impl IntoIterator<Item = String>, separator: &str) -> String {
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(separator)
+}
+
+fn condition<'a>(pod: &'a DynamicObject, type_: &str) -> &'a Value {
+    let mut conditions = pod.data["status"]["conditions"].as_array().into_iter().flatten();
+    conditions.find(|condition| condition["type"] == type_).unwrap_or(&Value::Null)
+}
+
+fn is_ready(pod: &DynamicObject) -> bool {
+    condition(pod, "Ready")["status"] == "True"
+}
+
+fn is_healthy(container: &Value) -> bool {
+    container["ready"] == true && container["restartCount"] == 0
+}
+
+fn describe_pod(pod: &DynamicObject) -> PodRecord {
+    let status = &pod.data["status"];
+    let phase =
+        if pod.metadata.deletion_timestamp.is_some() { "Terminating".to_owned() } else { field(&status["phase"]) };
+    let causes = [&status["reason"], &status["message"], &condition(pod, "PodScheduled")["message"]].map(field);
+    let mut containers = containers(pod);
+    // Init containers that have finished come last.
+    containers.sort_by_key(|it| (is_healthy(it), !it["state"]["terminated"].is_null()));
+    let describe = |container: &Value| PodContainerRecord {
+        name: field(&container["name"]),
+        image: field(&container["image"]),
+        restarts: container["restartCount"].as_u64().unwrap_or(0),
+        state: describe_state(&container["state"]),
+        last_state: describe_state(&container["lastState"]),
+        ..PodContainerRecord::default()
+    };
+    PodRecord {
+        name: pod.name_any(),
+        node: field(&pod.data["spec"]["nodeName"]),
+        state: join([phase].into_iter().chain(causes), ": "),
+        ready: is_ready(pod),
+        containers: containers.into_iter().take(MAX_CONTAINERS).map(describe).collect(),
+    }
+}
+
+fn describe_state(state: &Value) -> String {
+    if let Some(end) = state.get("terminated") {
+        join([field(&end["reason"]), format!("exit code {}", end["exitCode"].as_i64().unwrap_or(0))], ", ")
+    } else if state.get("running").is_some() {
+        "Running".to_owned()
+    } else {
+        join(["reason", "message"].map(|name| field(&state["waiting"][name])), ": ")
+    }
+}
+
+fn describe_event(event: &DynamicObject) -> Option<EventRecord> {
+    let event = &event.data;
+    let times = [&event["series"]["lastObservedTime"], &event["lastTimestamp"], &event["eventTime"]];
+    Some(EventRecord {
+        at: times.into_iter().find_map(|time| time.as_str()?.parse().ok())?,
+        pod: field(&event["involvedObject"]["name"]),
+        is_warning: event["type"] == "Warning",
+        reason: field(&event["reason"]),
+        message: field(&event["message"]),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn access_log_does_not_displace_other_lines() {
+        let mut kept = DistinctLines::default();
+        kept.push(DateTime::UNIX_EPOCH, "Full resync from master");
+        (0..1_000).for_each(|number| kept.push(DateTime::UNIX_EPOCH, &format!("GET /orders/{number} 200")));
+        let lines: Vec<&str> = kept.0.iter().map(|(_, line)| line.split_once(' ').unwrap().1).collect();
+        assert_eq!(
+            lines,
+            ["Full resync from master", "GET /orders/997 200", "GET /orders/998 200", "GET /orders/999 200"]
+        );
+        (0..1_000).for_each(|length| kept.push(DateTime::UNIX_EPOCH, &"x".repeat(length)));
+        assert_eq!(kept.0.len(), KEPT_LINES);
+    }
+}

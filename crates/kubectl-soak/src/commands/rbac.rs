@@ -1,0 +1,111 @@
+//! Commands that print manifests: the roles for a file, and a new soak with its roles.
+
+use std::process::ExitCode;
+
+use kube::Api;
+
+use super::arguments::{ClusterOptions, InitOptions, RbacOptions};
+use crate::{
+    access::{self, Account, Kinds, Target},
+    cluster::{Cluster, ClusterError},
+    error::CliError,
+    init,
+    input::{
+        manifest::{self, Manifest},
+        runs::{self, Templates},
+        schema,
+    },
+    output::print::{print, warn},
+};
+use soak_api::SoakTemplate;
+
+/// Prints the service accounts and roles that the objects in files need.
+pub(super) async fn rbac(connection: ClusterOptions, options: RbacOptions) -> Result<ExitCode, CliError> {
+    let RbacOptions { files, filename, service_account, set } = options;
+    let manifests = manifest::read(&[files, filename].concat())?;
+    let namespace = connection.namespace.clone();
+    // Pipelines also write roles without a kubeconfig.
+    let cluster = Cluster::connect(connection).await.ok();
+    let namespace = namespace.or_else(|| Some(cluster.as_ref()?.namespace().to_owned()));
+    let namespace = namespace.unwrap_or_else(|| Target::default().namespace);
+    print(&roles(&manifests, cluster.as_ref(), &Target { namespace, service_account, parameters: set }).await?)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Prints a soak for a workload, and the commands that start it.
+pub(super) async fn init(cluster: &Cluster, options: &InitOptions) -> Result<ExitCode, CliError> {
+    let workload = init::Workload::read(cluster, &options.workload).await?;
+    let soak = init::Soak::new(&workload, &options.shape)?;
+    let roles = roles(&manifest::parse("the soak", &soak.manifest)?, Some(cluster), &Target::default()).await?;
+    print(&format!("{}{roles}---\n{}", soak.header, soak.manifest))?;
+    if roles.contains("nodes/proxy") {
+        warn(format_args!(
+            "warning: the cluster has no metrics-server, so the leak check needs the far-reaching permission nodes/proxy"
+        ));
+    }
+    soak.hints.iter().for_each(|hint| warn(format_args!("{hint}")));
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn roles(manifests: &[Manifest], cluster: Option<&Cluster>, target: &Target) -> Result<String, CliError> {
+    let mut templates = runs::templates(manifests);
+    if let Some(cluster) = cluster {
+        add_templates(cluster, manifests, &mut templates).await?;
+    }
+    let accounts = find_accounts(manifests, &templates, target)?;
+    let requirements = accounts.iter().flat_map(|account| &account.requirements.known);
+    let kinds = match cluster {
+        Some(cluster) => Kinds::discover(&cluster.client(), requirements).await,
+        None => Kinds::default(),
+    };
+    Ok(access::render(&accounts, &kinds))
+}
+
+/// Returns the accounts of all objects. The runs in the files say more about a template than its defaults do.
+pub(super) fn find_accounts(
+    manifests: &[Manifest],
+    templates: &Templates,
+    target: &Target,
+) -> Result<Vec<Account>, CliError> {
+    let is_used = |it: &Manifest| {
+        it.value["kind"] == "SoakTemplate"
+            && manifests.iter().any(|user| template_name(user) == it.value["metadata"]["name"].as_str())
+    };
+    let mut accounts = Vec::new();
+    for manifest in manifests.iter().filter(|it| schema::kinds().any(|kind| it.value["kind"] == kind) && !is_used(it)) {
+        let found = schema::check(&manifest.value)
+            .into_iter()
+            .next()
+            .map_or_else(|| access::accounts(&manifest.value, templates, target), Err);
+        accounts.extend(found.map_err(|error| {
+            CliError::InvalidRun(format!(
+                "{}:{}: {}: {error}",
+                manifest.path,
+                manifest.line(&error.path),
+                manifest.title()
+            ))
+        })?);
+    }
+    if accounts.is_empty() { Err(CliError::NoObjects) } else { Ok(accounts) }
+}
+
+fn template_name(manifest: &Manifest) -> Option<&str> {
+    let paths = ["/spec/templateRef/name", "/spec/runTemplate/spec/templateRef/name"];
+    paths.into_iter().find_map(|path| manifest.value.pointer(path)?.as_str())
+}
+
+/// Reads the templates that the files name but don't contain.
+async fn add_templates(
+    cluster: &Cluster,
+    manifests: &[Manifest],
+    templates: &mut Templates,
+) -> Result<(), ClusterError> {
+    for manifest in manifests {
+        let is_missing =
+            |name: &&str| !templates.contains_key(*name) && soak_net::cluster::object::is_path_segment(name);
+        let Some(name) = template_name(manifest).filter(is_missing) else { continue };
+        let api: Api<SoakTemplate> = cluster.with_namespace_of(&manifest.value).api();
+        templates.extend(api.get_opt(name).await?.map(|template| (name.to_owned(), template.spec)));
+    }
+    Ok(())
+}

@@ -1,0 +1,69 @@
+//! Weaknesses that the manifest of a workload shows, each with the step that will prove it.
+
+use super::Workload;
+
+/// Returns one or two sentences for each weakness. Without a load, no step can show that requests fail.
+pub(super) fn find(workload: &Workload, has_load: bool) -> Vec<String> {
+    let (container, replicas) = (workload.container(), workload.replicas());
+    let restart = if workload.can_restart() { "restart" } else { "kill" };
+    let fails = |step: &str| {
+        if has_load {
+            format!("The step {step} shows how many requests fail.")
+        } else {
+            format!("The step {step} shows it once you add a load.")
+        }
+    };
+    let mut found = Vec::new();
+    let mut add =
+        |is_weak: bool, weakness: &str, proof: &str| found.extend(is_weak.then(|| format!("{weakness}. {proof}")));
+    add(
+        replicas == 1,
+        "There is only one replica, so each deleted pod is an outage",
+        "The step kill measures how long it lasts.",
+    );
+    add(
+        container["readinessProbe"].is_null(),
+        "There is no readiness probe, so new pods get requests too early",
+        &fails(restart),
+    );
+    add(
+        has_load && container["lifecycle"]["preStop"].is_null(),
+        "There is no preStop hook, so a pod can stop while the Service still sends it requests",
+        &fails(restart),
+    );
+    let unavailable = &workload.strategy()["rollingUpdate"]["maxUnavailable"];
+    let stops_all = workload.strategy()["type"] == "Recreate"
+        || *unavailable == "100%"
+        || replicas > 1 && unavailable.as_u64() >= Some(replicas);
+    add(stops_all, "The update strategy stops all pods at the same time", &fails(restart));
+    add(
+        !workload.can_restart(),
+        "A change of the template replaces no pod, so the soak has no rolling restart",
+        "The step kill replaces single pods.",
+    );
+    add(
+        workload.memory_limit().is_none(),
+        "There is no memory limit, so a leak can exhaust the node",
+        "The step serve shows whether the memory grows.",
+    );
+    match workload.budget() {
+        None => add(
+            replicas > 1,
+            "There is no disruption budget, so drains can stop all pods together",
+            "The step kill shows what the loss of one costs.",
+        ),
+        Some((name, 0)) => add(
+            true,
+            &format!("The disruption budget {name} blocks each drain"),
+            "The step kill shows whether a pod can be spared.",
+        ),
+        Some((name, allowed)) => {
+            add(
+                replicas > 1 && allowed >= replicas,
+                &format!("The disruption budget {name} allows all pods to stop"),
+                &fails("kill"),
+            );
+        }
+    }
+    found
+}

@@ -1,0 +1,123 @@
+//! The first sentence of a report names the cause, and the report covers the whole run.
+
+use serde_json::json;
+
+use super::{RunRecords, SampleOptions, create_report, file, render_files, run, usage_monitor};
+use crate::report::DriftDirection;
+use soak_api::{
+    checkpoint::{Outcome, RunPhase},
+    records::{MetricSummary, SeriesRecord},
+};
+
+/// Returns a run whose cycles with the fault fail, and no others.
+fn failing_with_fault(cycles: u32) -> RunRecords {
+    let mut records = run("tonight", SampleOptions { cycles, fail_every: 3, ..SampleOptions::default() });
+    for step in
+        records.cycles.iter_mut().map(|cycle| &mut cycle.phases[2].steps[0]).filter(|step| step.exit_code == Some(3))
+    {
+        (step.reason, step.message) = ("NonZeroExit".into(), "\x1b[31mlost\x1b[0m 7 writes".into());
+    }
+    records
+}
+
+fn with_failed_check(check: serde_json::Value) -> RunRecords {
+    let mut records = run("tonight", SampleOptions::default());
+    let summary = records.summary.as_mut().unwrap();
+    (summary.verdict.phase, summary.verdict.reason) = (RunPhase::Failed, "CriteriaNotMet".into());
+    summary.checks = vec![serde_json::from_value(check).unwrap()];
+    records
+}
+
+#[test]
+fn few_cycles_are_counted_with_and_without_fault() {
+    let records = failing_with_fault(6);
+    let report = create_report(&records, None);
+    let expected = "Step verify/check failed in 2 of 2 cycles with the fault pause-primary, and in 0 of 4 without it: lost 7 writes.";
+    assert_eq!(report.cause, expected);
+    for (name, text) in render_files(&report, &records, None).unwrap() {
+        assert!(!text.contains('\x1b') && !text.contains("[31m"), "{name} has colors");
+        assert!(!text.contains("intermittently") && !text.contains("no significant"), "{name}");
+        assert!(name != "report.md" || text.lines().nth(2).unwrap().contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn failed_requests_are_counted_by_phase() {
+    let mut records = with_failed_check(json!({
+        "name": "errors", "outcome": "Failed", "message": "", "metric": "loads.shop", "statistic": "FailureRate",
+        "value": 83.0 / 9_922.0, "max": 0.005,
+    }));
+    let total = json!({"requests": 9_922, "failures": 83, "causes": {"ConnectionRefused": 80, "Timeout": 3}});
+    let load = json!({"name": "shop", "total": total, "failuresByPhase": {"switch": 83}});
+    records.summary.as_mut().unwrap().loads = vec![serde_json::from_value(load).unwrap()];
+    let report = create_report(&records, None);
+    assert_eq!(
+        report.cause,
+        "83 of 9922 requests failed (0.837 %, limit 0.5 %), all during switch, mostly with ConnectionRefused."
+    );
+    let files = render_files(&report, &records, None).unwrap();
+    assert!(file(&files, "report.html").contains("limit 49</text>"), "the chart has the threshold");
+}
+
+#[test]
+fn leak_has_one_rate_and_comes_first() {
+    let mut records = with_failed_check(json!({
+        "name": "leak", "outcome": "Failed", "message": "", "metric": "monitors.usage.memory", "statistic": "GrowthPerHour",
+        "value": 50 << 20, "max": 5 << 20, "unit": "B", "subject": "shop-0",
+    }));
+    records.summary.as_mut().unwrap().monitors = vec![usage_monitor()];
+    let report = create_report(&records, None);
+    let expected = "Memory of pod shop-0 grows by 50 MiB per hour (allowed: 5 MiB), and at this rate reaches its limit of 1 GiB in 9 h.";
+    assert_eq!(report.cause, expected);
+    let files = render_files(&report, &records, None).unwrap();
+    let html = file(&files, "report.html");
+    assert!(!html.contains("48 MiB per hour") && html.contains("allowed: 5 MiB per hour</text>"));
+    assert!(html.contains(">200 MiB</text>"), "ticks are round");
+}
+
+#[test]
+fn counts_and_metrics_cover_cycles_without_records() {
+    let mut records = failing_with_fault(600);
+    let summary = records.summary.as_mut().unwrap();
+    records.cycles.iter().for_each(|cycle| summary.history.add(cycle));
+    let buckets = (0..20_u8).map(|hour| {
+        (i64::from(hour) * 3_600_000, 20, f32::from(hour) + 30.0, f32::from(hour) + 31.0, f32::from(hour) + 32.0)
+    });
+    let series = Some(SeriesRecord { width_milliseconds: 3_600_000, buckets: buckets.collect() });
+    summary.metrics = vec![MetricSummary {
+        name: "cycle".into(),
+        count: 400,
+        min: 30.0,
+        max: 51.0,
+        series,
+        ..MetricSummary::default()
+    }];
+    records.cycles.retain(|cycle| cycle.cycle > if cycle.outcome == Outcome::Failed { 450 } else { 525 });
+    let report = create_report(&records, None);
+    assert!(
+        report.cause.contains("in 200 of 200 cycles with the fault pause-primary, and in 0 of 400 without"),
+        "{}",
+        report.cause
+    );
+    assert_eq!((report.metrics[0].count, report.metrics[0].drift.direction), (400, DriftDirection::Rising));
+    let files = render_files(&report, &records, None).unwrap();
+    let html = file(&files, "report.html");
+    assert!(
+        html.contains("cycles 1 to 16: 5 failed; records were deleted")
+            && html.contains("cycle: 400 samples over 19 h")
+    );
+}
+
+#[test]
+fn snapshots_show_their_changes() {
+    let snapshot = |trigger: &str, image: &str, ready: u32| {
+        let object = json!({"kind": "apps/v1 Deployment", "name": "shop", "uid": "a", "resourceVersion": "1", "images": [image], "status": {"ready": ready}});
+        serde_json::from_value(json!({"trigger": trigger, "at": "2027-01-01T00:00:00Z", "objects": [object]})).unwrap()
+    };
+    let mut records = run("tonight", SampleOptions::default());
+    records.summary.as_mut().unwrap().snapshots = vec![snapshot("Start", "shop:1", 3), snapshot("End", "shop:2", 2)];
+    let report = create_report(&records, None);
+    assert_eq!(report.images, ["shop:1", "shop:2"]);
+    let files = render_files(&report, &records, None).unwrap();
+    assert!(file(&files, "report.html").contains("<div>images: shop:1 → shop:2</div><div>status.ready: 3 → 2</div>"));
+}

@@ -1,0 +1,92 @@
+//! Results over all cycles. They come from the summary where the retention has deleted records.
+
+use std::{borrow::Cow, collections::BTreeSet};
+
+use super::{
+    Estimate, FaultSummary, MetricReport, Report, RunRecords, monitors, series::unit, statistics::describe_drift,
+};
+use soak_api::{
+    checkpoint::MAX_METRICS,
+    records::{CycleHistory, FaultCounts, MetricSummary},
+    spec::step::InjectStep,
+};
+
+/// Maximum number of images.
+const MAX_IMAGES: usize = 32;
+
+/// Returns the counts over all cycles. Summaries of older releases have none, so the stored cycles then stand in.
+pub(super) fn history(run: &RunRecords) -> Cow<'_, CycleHistory> {
+    match run.summary.as_ref().map(|summary| &summary.history) {
+        Some(history) if !run.is_complete() && history.cycles() == u64::from(run.completed_cycles()) => {
+            Cow::Borrowed(history)
+        }
+        _ => {
+            let mut history = CycleHistory::default();
+            run.cycles.iter().for_each(|cycle| history.add(cycle));
+            Cow::Owned(history)
+        }
+    }
+}
+
+/// Returns the metrics of the summary if records are missing.
+pub(super) fn summarized_metrics(run: &RunRecords) -> impl Iterator<Item = &MetricSummary> {
+    run.summary.iter().filter(|_| !run.is_complete()).flat_map(|summary| &summary.metrics).take(4 * MAX_METRICS)
+}
+
+/// Replaces the statistics of the stored cycles with those of all cycles.
+pub(super) fn metrics(run: &RunRecords, mut metrics: Vec<MetricReport>, significance: f64) -> Vec<MetricReport> {
+    let series = summarized_metrics(run).filter_map(|metric| Some(vec![(metric.series.as_ref()?, None)]));
+    let mut drifts = monitors::find_drifts(series, significance).into_iter();
+    for MetricSummary { name, count, mean, min, max, p50, p90, p95, p99, series, .. } in summarized_metrics(run) {
+        let index = metrics.iter().position(|metric| metric.name == *name).unwrap_or_else(|| {
+            metrics.push(MetricReport::default());
+            metrics.len() - 1
+        });
+        let [p50, p90, p95, p99] = [p50, p90, p95, p99].map(|value| Estimate { value: *value, low: None, high: None });
+        let drift = series.as_ref().and_then(|_| drifts.next()).map_or(metrics[index].drift, |it| describe_drift(&it));
+        metrics[index] = MetricReport {
+            name: name.clone(),
+            unit: unit(name).to_owned(),
+            count: usize::try_from(*count).unwrap_or(usize::MAX),
+            mean: *mean,
+            min: *min,
+            max: *max,
+            p50,
+            p90,
+            p95,
+            p99,
+            outliers: Vec::new(),
+            drift,
+        };
+    }
+    metrics
+}
+
+/// Describes each fault that was injected. `report` must have its metrics.
+pub(super) fn faults(run: &RunRecords, report: &Report) -> Vec<FaultSummary> {
+    let history = history(run);
+    let sum =
+        |count: fn(&soak_api::records::Period) -> u32| history.periods.iter().map(count).fold(0, u32::saturating_add);
+    let (ended, failed) = (sum(|it| it.cycles.saturating_sub(it.inconclusive)), sum(|it| it.failed));
+    let describe = |counts: &FaultCounts| {
+        let name = format!("steps.{}.outputs.{}", counts.step, InjectStep::TIME_TO_RECOVER);
+        let recovery = report.metrics.iter().find(|metric| metric.name == name);
+        FaultSummary {
+            counts: counts.clone(),
+            other_cycles: ended.saturating_sub(counts.cycles),
+            other_failed_cycles: failed.saturating_sub(counts.failed_cycles),
+            median_recovery_seconds: recovery.map(|metric| metric.p50.value),
+            max_recovery_seconds: recovery.map(|metric| metric.max),
+        }
+    };
+    history.faults.iter().map(describe).collect()
+}
+
+/// Returns the images of the system under test.
+pub(super) fn images(run: &RunRecords) -> Vec<String> {
+    let snapshots = run.summary.iter().flat_map(|summary| &summary.snapshots).flat_map(|snapshot| &snapshot.objects);
+    let evidence = run.sections().flat_map(|it| &it.evidence).chain(run.summary.iter().flat_map(|it| &it.evidence));
+    let containers = evidence.flat_map(|it| &it.pods).flat_map(|pod| &pod.containers);
+    let all: BTreeSet<&String> = snapshots.flat_map(|it| &it.images).chain(containers.map(|it| &it.image)).collect();
+    all.into_iter().take(MAX_IMAGES).cloned().collect()
+}

@@ -1,0 +1,135 @@
+//! Evidence from the system under test for a record, without the values of Secrets.
+
+use std::time::Duration;
+
+use chrono::{DateTime, SubsecRound, Utc};
+use kube::Api;
+use serde_json::json;
+use tokio::time::timeout;
+
+use crate::controller::run::{
+    context::{TaskContext, run_identity},
+    redaction::{self, Redactor},
+};
+use soak_actions::evidence::{MAX_EVENTS, MAX_PODS, SystemPods};
+use soak_api::{
+    records::{EvidenceRecord, MonitorRecord},
+    spec::{evidence::PodSelection, selector},
+    text,
+};
+use soak_expr::render_json;
+use soak_limits::{clock, memory};
+use soak_net::cluster::object::is_path_segment;
+
+/// Maximum time by which the evidence delays a record.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum length of a line or a message in bytes.
+const LINE_BYTES: usize = 400;
+/// Maximum length of a log in bytes.
+const LOG_BYTES: usize = 6_144;
+/// Maximum number of Secrets of the pods of one selection.
+const MAX_SECRETS: usize = 32;
+/// Upper bound of the memory for the pods and their logs before they are shortened, in bytes.
+const MEMORY: usize = 6 << 20;
+
+/// Returns the evidence since a time if something has failed or a line has matched. Also redacts the matched lines of `monitors`.
+pub(super) async fn collect(
+    task_ctx: &TaskContext,
+    has_failures: bool,
+    since: DateTime<Utc>,
+    monitors: &mut [MonitorRecord],
+) -> Option<EvidenceRecord> {
+    let has_lines = monitors.iter().any(|monitor| !monitor.lines.is_empty());
+    if task_ctx.plan.evidence.is_empty() || !has_failures && !has_lines {
+        return None;
+    }
+    let record = EvidenceRecord { at: clock::now().trunc_subsecs(3), ..EvidenceRecord::default() };
+    let redactors = vec![redaction::load(&task_ctx.ctx, &task_ctx.run).await];
+    let mut collector = Collector { task_ctx, since, record, redactors };
+    if timeout(TIMEOUT, Box::pin(collector.add_all())).await.is_err() {
+        collector.record.problems.push(format!("failed to read all pods within {} s", TIMEOUT.as_secs()));
+    }
+    let Collector { mut record, redactors, .. } = collector;
+    let clean = |line: &str| text::cut(&redactors.iter().fold(line.to_owned(), |line, it| it.redact(line)), LINE_BYTES);
+    monitors.iter_mut().flat_map(|monitor| &mut monitor.lines).for_each(|line| line.text = clean(&line.text));
+    record.logs_mut().for_each(|log| *log = log.lines().map(|line| clean(line) + "\n").collect());
+    record.shorten_logs(LOG_BYTES);
+    record.events.truncate(MAX_EVENTS);
+    record.events.sort_by_key(|event| event.at);
+    let states = record
+        .pods
+        .iter_mut()
+        .flat_map(|pod| pod.containers.iter_mut().map(|it| &mut it.state).chain([&mut pod.state]));
+    let messages = record.events.iter_mut().map(|event| &mut event.message);
+    states.chain(messages).chain(&mut record.problems).for_each(|message| *message = clean(message));
+    Some(record)
+}
+
+struct Collector<'a> {
+    task_ctx: &'a TaskContext,
+    since: DateTime<Utc>,
+    record: EvidenceRecord,
+    /// Redactors for the Secrets of the spec, and for those of the selected pods.
+    redactors: Vec<Redactor>,
+}
+
+impl Collector<'_> {
+    async fn add_all(&mut self) {
+        if let Err(error) = memory::reserve(MEMORY).await {
+            return self.record.problems.push(error.to_string());
+        }
+        let selections = &self.task_ctx.plan.evidence;
+        for (index, (field, selection)) in selections.iter().enumerate() {
+            // Each selection gets an equal share of the pods that are left.
+            let limit = (MAX_PODS - self.record.pods.len()).div_ceil(selections.len() - index);
+            if let Err(problem) = self.add(selection, limit).await {
+                self.record.problems.push(format!("{field}: {problem}"));
+            }
+        }
+    }
+
+    async fn add(&mut self, selection: &PodSelection, limit: usize) -> Result<(), String> {
+        let TaskContext { ctx, plan, run, .. } = self.task_ctx;
+        let (identity, Some(status)) = (run_identity(run), &run.status) else { return Ok(()) };
+        let scope = soak_engine::monitor::scope(plan, run, status.attempt);
+        let rendered = render_json(&json!(selection), &scope).map_err(|error| error.to_string())?;
+        let PodSelection { cluster, namespace, selector } =
+            serde_json::from_value(rendered).map_err(|error| error.to_string())?;
+        let namespace = namespace.filter(|it| !it.is_empty()).unwrap_or_else(|| identity.namespace.clone());
+        if !is_path_segment(&namespace) {
+            return Err("namespace must be a name in Kubernetes".into());
+        }
+        let cluster_name = cluster.map(|name| status.roles.get(&name).cloned().unwrap_or(name)).unwrap_or_default();
+        let clusters = ctx.caches.get(&identity.uid).connections.clusters(&ctx.controller.clusters);
+        let cluster = clusters.get(&cluster_name).map_err(|failure| failure.message)?;
+        let client = cluster.clients.client(&identity.account()).map_err(|error| error.to_string())?;
+        let pods = SystemPods::list(client.clone(), &namespace, &selector::parse(&selector)?).await;
+        let pods = pods.map_err(|failure| format!("failed to list the pods: {failure}"))?;
+
+        let names: Vec<String> = pods.secret_names().into_iter().take(MAX_SECRETS).collect();
+        let redactor =
+            redaction::load_other(ctx, &identity.namespace, &Api::namespaced(client, &namespace), &names).await;
+        if !redactor.can_publish_logs() {
+            let names = names.join(", ");
+            self.record
+                .problems
+                .push(format!("failed to read Secrets of the pods, so the logs can contain their values: {names}"));
+        }
+        self.redactors.push(redactor);
+
+        for mut pod in pods.describe(limit, self.since, &mut self.record.problems).await {
+            if !cluster_name.is_empty() {
+                pod.name = format!("{cluster_name}/{}", pod.name);
+            }
+            if self.record.pods.iter().all(|known| known.name != pod.name) {
+                self.record.pods.push(pod);
+            }
+        }
+        for event in pods.events(self.since).await.map_err(|failure| format!("failed to list the events: {failure}"))? {
+            if !self.record.events.contains(&event) {
+                self.record.events.push(event);
+            }
+        }
+        Ok(())
+    }
+}
