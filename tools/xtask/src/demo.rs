@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-use crate::{cluster, examples::example, existing_cluster::ExistingCluster, workspace};
+use crate::{cluster, examples::example, existing_cluster::ExistingCluster, tools, workspace};
 
 /// Name of the cluster, which continues to run after the demo.
 const CLUSTER: &str = "demo";
@@ -42,8 +42,9 @@ pub fn run(options: Options) -> Result<()> {
         (results.summary, cluster.kubectl.kubeconfig().to_owned(), removal)
     } else {
         eprintln!(
-            "1. Starting a Kubernetes cluster on this machine. The first start builds it, which takes some time."
+            "1. Starting a Kubernetes cluster on this machine. The first start installs it, and builds the operator."
         );
+        tools::prefer_packaged_node();
         let cluster = thread::scope(|scope| {
             // The build uses the processors while the cluster waits for downloads. The run repeats a failed build and reports its error.
             scope.spawn(|| workspace::binary("soak-operator"));

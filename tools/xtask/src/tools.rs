@@ -4,7 +4,10 @@ use std::{
     env, fs,
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    sync::OnceLock,
+    sync::{
+        OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     thread,
     time::{Duration, Instant},
 };
@@ -69,6 +72,8 @@ const DOWNLOAD_ATTEMPTS: u32 = 4;
 const PREBUILT_KUBERNETES: &str = "1.34.3";
 /// Version of Helm that is installed together with Kubernetes from conda-forge.
 const PREBUILT_HELM: &str = "4.2.0";
+/// Latest version of `CoreDNS` on conda-forge.
+const PREBUILT_COREDNS: &str = "1.8.4";
 /// Version of k6 on conda-forge.
 const K6: &str = "1.2.3";
 /// Version of oha on crates.io.
@@ -89,6 +94,24 @@ pub fn prefer_prebuilt_kubernetes() {
     }
 }
 
+/// Whether containerd and `CoreDNS` come from packages. Tests use the current versions instead, which must be built.
+static USES_PACKAGES: AtomicBool = AtomicBool::new(false);
+
+/// Selects containerd from Debian and `CoreDNS` from conda-forge, if Kubernetes also comes from there.
+pub fn prefer_packaged_node() {
+    USES_PACKAGES.store(KUBERNETES.get().is_some_and(|version| version == PREBUILT_KUBERNETES), Ordering::Relaxed);
+}
+
+/// Returns the path of a program from a package, or `None` if it has no suitable package.
+fn packaged(tool: &Tool) -> Option<Result<PathBuf>> {
+    match tool.module {
+        _ if !USES_PACKAGES.load(Ordering::Relaxed) => None,
+        "containerd" => Some(debian_server("containerd", &format!("usr/bin/{}", tool.name))),
+        "coredns" => Some(install_from_conda("coredns", PREBUILT_COREDNS, "coredns")),
+        _ => None,
+    }
+}
+
 /// Returns the cache directory, which all checkouts share.
 pub fn cache() -> PathBuf {
     let base = env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
@@ -102,9 +125,14 @@ pub fn path(name: &str) -> Result<PathBuf> {
     if let Some(version) = KUBERNETES.get().filter(|_| tool.module == "kubernetes") {
         return install_from_conda("kubernetes", version, name);
     }
-    // The etcd of conda-forge is too old for streaming lists, so it is always built.
+    // The etcd of conda-forge and of Debian 12 is too old for streaming lists, so it is always built.
     if KUBERNETES.get().is_some() && name == "helm" {
         return install_from_conda("kubernetes-helm", PREBUILT_HELM, name);
+    }
+    match packaged(tool) {
+        Some(Ok(binary)) => return Ok(binary),
+        Some(Err(error)) => eprintln!("  no package of {name} is available: {error:#}"),
+        None => {}
     }
     let binary = binary_of(tool)?;
     if !binary.exists() {
@@ -123,7 +151,8 @@ fn binary_of(tool: &Tool) -> Result<PathBuf> {
 
 /// Returns the directory with links to the programs.
 pub fn links() -> PathBuf {
-    cache().join("bin").join(KUBERNETES.get().map_or("current", String::as_str))
+    let suffix = if USES_PACKAGES.load(Ordering::Relaxed) { "-packaged" } else { "" };
+    cache().join("bin").join(format!("{}{suffix}", KUBERNETES.get().map_or("current", String::as_str)))
 }
 
 /// Builds missing and outdated programs, and prints progress to stderr. Returns the directory with links to them.

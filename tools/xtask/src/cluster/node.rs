@@ -73,7 +73,7 @@ pub fn start(layout: &Layout, bin: &Path, path: &str) -> Result<()> {
     }
     for (file, text) in [
         ("cni/10-soak.conflist", cni_config(layout)),
-        ("containerd.toml", containerd_config(layout)),
+        ("containerd.toml", if is_containerd_1(bin) { containerd_1_config(layout) } else { containerd_config(layout) }),
         ("kubelet.yaml", kubelet_config(layout)),
         ("kube-proxy.yaml", kube_proxy_config(layout)),
     ] {
@@ -114,9 +114,18 @@ pub fn start(layout: &Layout, bin: &Path, path: &str) -> Result<()> {
 
 /// Loads an image into containerd.
 pub fn load(layout: &Layout, bin: &Path, tar: &Path) -> Result<()> {
-    ctr(layout, bin, &["images", "import", "--local", &tar.display().to_string()])
+    // containerd 1 always imports locally, and version 1.6 lacks the option.
+    let local = (!is_containerd_1(bin)).then_some("--local");
+    ctr(layout, bin, &[&["images", "import"], local.as_slice(), &[&tar.display().to_string()]].concat())
         .map(|_| ())
         .with_context(|| format!("failed to import {}", tar.display()))
+}
+
+fn is_containerd_1(bin: &Path) -> bool {
+    Command::new(bin.join("ctr"))
+        .arg("--version")
+        .output()
+        .is_ok_and(|it| String::from_utf8_lossy(&it.stdout).contains(" 1."))
 }
 
 /// Runs the client of containerd and returns its output.
@@ -228,6 +237,18 @@ fn containerd_config(layout: &Layout) -> String {
          [plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.runc]\n  runtime_type = \"io.containerd.runc.v2\"\n\
          [plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.runc.options]\n  BinaryName = \"/usr/sbin/runc\"\n  SystemdCgroup = false\n\
          [plugins.'io.containerd.cri.v1.runtime'.cni]\n  bin_dirs = [\"/usr/lib/cni\"]\n  conf_dir = \"{directory}/cni\"\n"
+    )
+}
+
+fn containerd_1_config(layout: &Layout) -> String {
+    let (directory, run) = (layout.directory.display(), layout.run());
+    let run = run.display();
+    format!(
+        "version = 2\nroot = \"{directory}/containerd\"\nstate = \"{run}\"\n[grpc]\n  address = \"{run}/containerd.sock\"\n\
+         [plugins.'io.containerd.grpc.v1.cri']\n  sandbox_image = \"localhost/pause:1\"\n  restrict_oom_score_adj = true\n\
+         [plugins.'io.containerd.grpc.v1.cri'.containerd.runtimes.runc]\n  runtime_type = \"io.containerd.runc.v2\"\n\
+         [plugins.'io.containerd.grpc.v1.cri'.containerd.runtimes.runc.options]\n  BinaryName = \"/usr/sbin/runc\"\n  SystemdCgroup = false\n\
+         [plugins.'io.containerd.grpc.v1.cri'.cni]\n  bin_dir = \"/usr/lib/cni\"\n  conf_dir = \"{directory}/cni\"\n"
     )
 }
 
