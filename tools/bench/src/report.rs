@@ -17,7 +17,7 @@ use kubectl_soak::report;
 
 /// Number of cycles in both runs.
 const SMALL: u64 = 10;
-const LARGE: u64 = 1_000;
+const LARGE: u64 = 10_000;
 /// Number of measurements of each page.
 const TIMES: usize = 7;
 /// Additional duration of the phase `switch` compared with the baseline, in seconds.
@@ -49,8 +49,8 @@ pub fn measure(chromium: &Path, directory: &Path) -> Result<Results> {
     let median = |times: &mut Vec<Duration>| percentile(times, 0.5).as_secs_f64() * 1_000.0;
     let [empty, small, large] = opened.each_mut().map(median);
     let [_, small_painted, large_painted] = painted.each_mut().map(median);
-    results.at_most("openMillis", large, 1_000.0);
-    results.at_most("paintMillis", large_painted, 1_000.0);
+    results.at_most("openMillis", large, 2_000.0);
+    results.at_most("paintMillis", large_painted, 2_000.0);
     results.record("openMillisOf10", rounded(small));
     results.record("paintMillisOf10", rounded(small_painted));
     results.record("openMillisOfEmpty", rounded(empty));

@@ -11,17 +11,23 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
 use crate::{
-    checks::suite, cluster, examples::manifests, images::operator_image, kubectl::Kubectl, operator, tools, workspace,
+    checks::suite,
+    cluster,
+    examples::{first_soak, manifests},
+    images::operator_image,
+    kubectl::Kubectl,
+    operator, tools, workspace,
 };
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 14] = [
+const BENCHMARKS: [&str; 15] = [
     BUILD,
     ANALYSIS,
     VERDICTS,
     REPORT,
     LOAD,
     manifests::NAME,
+    first_soak::NAME,
     NEIGHBOR,
     "start",
     "step-latency",
@@ -38,7 +44,7 @@ const LOAD: &str = "load";
 const BUILD: &str = "build";
 const NEIGHBOR: &str = "neighbor";
 /// Benchmarks that use the development build.
-const WITHOUT_RELEASE: [&str; 3] = [BUILD, manifests::NAME, NEIGHBOR];
+const WITHOUT_RELEASE: [&str; 4] = [BUILD, manifests::NAME, first_soak::NAME, NEIGHBOR];
 
 /// Returns whether a benchmark needs a cluster.
 fn needs_cluster(name: &str) -> bool {
@@ -48,7 +54,7 @@ fn needs_cluster(name: &str) -> bool {
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: build, analysis, verdicts, report, load, manifests, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: build, analysis, verdicts, report, load, manifests, first-soak, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
     /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
     #[arg(long, default_value = "bench")]
@@ -65,6 +71,13 @@ pub struct Options {
     /// Manifest in `manifests`, such as `restarts`. Defaults to all.
     #[arg(long)]
     manifest: Option<String>,
+}
+
+impl Options {
+    /// Returns whether the results don't depend on the version of Kubernetes, so that it need not be built.
+    pub fn accepts_any_kubernetes(&self) -> bool {
+        self.name.as_deref() == Some(first_soak::NAME)
+    }
 }
 
 /// Runs one or all benchmarks, and prints the results as JSON. For all benchmarks, also prints a table.
@@ -132,6 +145,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             command.arg("--compare-with").args([tools::path("vegeta")?, tools::oha()?, tools::debian("wrk")?]);
             return last_line(command);
         }
+        (first_soak::NAME, Some(cluster)) => return first_soak::run(cluster),
         (manifests::NAME, Some(cluster)) => return manifests::run(cluster, options.manifest.as_deref()),
         _ => {}
     }

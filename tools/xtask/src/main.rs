@@ -154,7 +154,8 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
             | Command::Example { .. }
             | Command::Tool { .. }
             | Command::Test(checks::suite::Options { all: false, .. })
-    ) {
+    ) || matches!(&command, Command::Bench(options) if options.accepts_any_kubernetes())
+    {
         tools::prefer_prebuilt_kubernetes();
     }
     match command {
