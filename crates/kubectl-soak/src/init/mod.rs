@@ -21,6 +21,8 @@ pub use workload::{Workload, WorkloadRef};
 const MIN_DURATION: Duration = Duration::from_secs(120);
 /// Estimated duration of the restart and the killed pod in each cycle, in seconds.
 const DISRUPTION_SECONDS: u64 = 30;
+/// Highest rate at which each request opens a connection. A closed connection blocks its port for a minute.
+const MAX_CONNECTION_RATE: u32 = 200;
 /// Number of replicas above which the monitors of usage and logs can't cover all pods during a restart.
 const MAX_REPLICAS: (u64, u64) = (12, 30);
 /// Number of requests per second that one worker sends.
@@ -39,7 +41,7 @@ pub struct Shape {
     #[arg(long, value_name = "CRON")]
     pub schedule: Option<String>,
     /// Number of requests per second. With 0, the soak sends no load.
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(..=i64::from(MAX_RATE)))]
+    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(..=i64::from(MAX_RATE)))]
     pub rate: u32,
 }
 
@@ -143,6 +145,7 @@ fn render(
         schedule => shape.schedule.clone(),
         duration => shape.duration.to_string(),
         rate => shape.rate,
+        connection_lifetime => if shape.rate <= MAX_CONNECTION_RATE { "1ms" } else { "1s" },
         workers => shape.rate.div_ceil(RATE_PER_WORKER),
         traffic => minijinja::Value::from(minijinja::value::Serde(traffic)),
         object => format!("{{apiVersion: apps/v1, kind: {}, name: {}}}", workload.kind, scalar(&workload.name)),

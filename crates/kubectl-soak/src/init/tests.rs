@@ -70,6 +70,7 @@ fn schedule_has_separate_account() {
         ["0 2 * * *", "soak-shop-scheduler", "soak-shop"]
     );
     assert_eq!([&run["loads"][0]["rate"], &run["loads"][0]["workers"]], [5_000, 3]);
+    assert_eq!(run["loads"][0]["http"]["connectionLifetime"], "1s", "the worker would run out of ports");
 }
 
 #[test]
