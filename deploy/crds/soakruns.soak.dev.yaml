@@ -1909,7 +1909,7 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     phase:
-                      description: Name of the phase during which the fault is injected.
+                      description: Name of the phase during which the fault is injected. It can contain parameters, as in `${params.NAME}`.
                       maxLength: 40
                       minLength: 1
                       type: string

@@ -83,7 +83,7 @@ pub struct RunInjection {
     /// CEL condition under which the fault is injected. It is evaluated when the fault would be injected.
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub when: Option<String>,
-    /// Name of the phase during which the fault is injected.
+    /// Name of the phase during which the fault is injected. It can contain parameters, as in `${params.NAME}`.
     #[schemars(length(min = 1, max = 40))]
     pub phase: String,
     /// Delay between the start of the phase and the injection. Defaults to 0s.

@@ -1,11 +1,18 @@
 //! Injections of a run. They are steps that are not part of the sequence of their phase.
 
-use super::{InjectionTiming, PhasePlan, StepGroup, parse_fraction, references::KnownNames, step};
+use std::collections::BTreeMap;
+
+use serde_json::json;
+
+use super::{
+    InjectionTiming, PhasePlan, StepGroup, parse_fraction, references::KnownNames, step, template::parse_template,
+};
 use crate::PlanError;
 use soak_api::{
     Duration, StepBody,
     spec::{fields::check_injection, soakrun::RunInjection, step::InjectStep},
 };
+use soak_expr::Scope;
 
 /// Adds each injection to its phase. An injection can refer to all steps and phases, even if they have not run yet.
 ///
@@ -27,6 +34,7 @@ pub(super) fn add(
             template,
         } = injection;
         let path = format!("spec.injections[{index}]");
+        let phase_name = &resolve_phase(phase_name, names.parameters, &format!("{path}.phase"))?;
         let known = phases.iter().map(|phase| phase.name.as_str()).collect::<Vec<_>>().join(", ");
         let phase = phases.iter_mut().find(|phase| phase.name == *phase_name).ok_or_else(|| {
             PlanError::new(format!("{path}.phase"), format!("phase {phase_name} does not exist (available: {known})"))
@@ -53,4 +61,9 @@ pub(super) fn add(
         phase.groups.push(StepGroup { steps: index..index + 1, background: true, independent: true, fail_fast: true });
     }
     Ok(())
+}
+
+fn resolve_phase(text: &str, parameters: &BTreeMap<String, String>, path: &str) -> Result<String, PlanError> {
+    let scope = Scope::new().with("params", json!(parameters));
+    parse_template(text, parameters, path)?.render(&scope).map_err(|error| PlanError::expression(path, &error))
 }

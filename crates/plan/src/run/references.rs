@@ -48,7 +48,7 @@ const FIXED_FIELDS: [(&str, &[&str]); 5] = [
 
 /// Parameters, clusters and roles, and the steps and phases that were parsed so far.
 pub(super) struct KnownNames<'a> {
-    parameters: &'a BTreeMap<String, String>,
+    pub(super) parameters: &'a BTreeMap<String, String>,
     /// Unset for templates, because their runs can define clusters and monitors.
     clusters: Option<&'a ClusterPlans>,
     monitors: Option<&'a [Monitor]>,

@@ -28,6 +28,22 @@ fn injection_starts_in_its_cycles_after_initial_delay() {
     assert_eq!(world.now - start, TimeDelta::seconds(50));
 }
 
+#[test]
+fn parameter_selects_phase_of_injection() {
+    let phase = |name: &str| json!({"name": name, "steps": [{"name": "rest", "sleep": {"duration": "9s"}}]});
+    let spec = |value: &str| {
+        json!({
+            "serviceAccountName": "soak", "cycles": 1, "phases": [phase("first"), phase("second")], "parameters": [{"name": "phase", "value": value}],
+            "injections": [{"name": "fault", "phase": "${params.phase}", "template": {}}],
+        })
+    };
+    let parse = |value| soak_plan::Plan::parse(&serde_json::from_value(spec(value)).unwrap());
+    let steps: Vec<usize> = parse("second").unwrap().phases.iter().map(|phase| phase.steps.len()).collect();
+    assert_eq!(steps, [1, 2]);
+    let error = parse("third").unwrap_err().to_string();
+    assert_eq!(error, "spec.injections[0].phase: phase third does not exist (available: first, second)");
+}
+
 /// Returns a run whose only injection has just started.
 fn start_injection() -> World {
     let mut world = World::new(json!({
