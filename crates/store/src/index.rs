@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
-use futures::{FutureExt, TryStreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt, future, stream};
 use object_store::{ObjectMeta, path::Path};
 
 use super::{
@@ -34,15 +34,29 @@ struct StoredAttempt {
 impl ObjectStoreClient {
     /// Writes the index of an attempt. All other files must exist.
     pub async fn write_index(&self, run: &RunRef, now: DateTime<Utc>) -> Result<(), StoreError> {
-        let directory = self.attempt_directory(run);
-        let mut listed = self.list_files(&directory).await?;
-        listed.retain(|file| file.location != self.file_path(run, INDEX_FILE));
-        let files = read_each(listed, |file| self.index_file(run, &directory, file).boxed());
-        let mut files: Vec<IndexedFile> = files.try_filter_map(async |file| Ok(file)).try_collect().await?;
-        files.sort_by(|a, b| a.path.cmp(&b.path));
-        let index = Index { schema: IndexSchema::V1, run: run.clone(), written_at: now, files };
-        let text = serde_json::to_vec_pretty(&index).unwrap_or_default();
-        self.write_file(run, INDEX_FILE, text).await
+        let empty = Index { schema: IndexSchema::V1, run: run.clone(), written_at: now, files: Vec::new() };
+        let empty = serde_json::to_string(&empty).unwrap_or_default();
+        // The files are the last field, so their entries can follow one by one.
+        let (start, end) = empty.split_at(empty.len().saturating_sub("]}".len()));
+        let directory = &self.attempt_directory(run);
+        let read_batch = move |after: Option<Option<Path>>| async move {
+            let Some(after) = after else { return Ok::<_, StoreError>(None) };
+            let mut batch = self.list_batch(directory, after.as_ref()).await?;
+            batch.files.remove(&self.file_path(run, INDEX_FILE));
+            let files = read_each(Vec::from_iter(batch.files), move |(path, bytes)| {
+                self.index_file(run, directory, path, bytes).boxed()
+            });
+            Ok(Some((files, batch.next.map(Some))))
+        };
+        let files = stream::try_unfold(Some(None), read_batch).try_flatten().try_filter_map(future::ok);
+        let mut separator = "\n";
+        let entries = files.map_ok(move |file| {
+            [std::mem::replace(&mut separator, ",\n"), &serde_json::to_string(&file).unwrap_or_default()]
+                .concat()
+                .into_bytes()
+        });
+        let text = |text: &str| stream::iter([Ok(text.as_bytes().to_vec())]);
+        self.write_stream(run, INDEX_FILE, text(start).chain(entries).chain(text(end)).boxed()).await
     }
 
     /// Returns the digests of the records of an attempt by file name. The map is empty if the index is missing or invalid, or if the store
@@ -65,13 +79,14 @@ impl ObjectStoreClient {
         &self,
         run: &RunRef,
         directory: &Path,
-        file: ObjectMeta,
+        location: Path,
+        bytes: u64,
     ) -> Result<Option<IndexedFile>, StoreError> {
-        let Some(path) = relative_path(directory, &file.location) else { return Ok(None) };
-        let is_record = self.parse_path(run, &file.location).is_some();
-        let text = if is_record { self.read_bytes(&file.location).await? } else { None };
+        let Some(path) = relative_path(directory, &location) else { return Ok(None) };
+        let is_record = self.parse_path(run, &location).is_some();
+        let text = if is_record { self.read_bytes(&location).await? } else { None };
         let digest = text.map(|text| digest(&String::from_utf8_lossy(&text)));
-        Ok(Some(IndexedFile { path, bytes: file.size, digest }))
+        Ok(Some(IndexedFile { path, bytes, digest }))
     }
 
     /// Deletes finished run attempts that exceed the retention of the namespace. Keeps the attempt `run`, and the runs with the names in
@@ -102,14 +117,20 @@ impl ObjectStoreClient {
         let mut expired_attempts = find_expired(&attempts, &self.attempt_directory(run), retention, now);
         let kept: Vec<Path> = baseline.iter().map(|name| root.clone().join(name.as_str())).collect();
         expired_attempts.retain(|attempt| !kept.iter().any(|run| attempt.directory.prefix_matches(run)));
+        let mut deleted = 0;
         for attempt in &expired_attempts {
             let index = attempt.directory.clone().join(INDEX_FILE);
-            let files = self.list_files(&attempt.directory).await?.into_iter().map(|file| file.location);
-            for path in files.filter(|path| *path != index).chain([index.clone()]) {
-                self.delete_file(&path).await?;
+            let batch = self.list_batch(&attempt.directory, None).await?;
+            for path in batch.files.keys().filter(|path| **path != index) {
+                self.delete_file(path).await?;
+            }
+            // Deleting all files of a long run could take longer than the summary may.
+            if batch.next.is_none() {
+                self.delete_file(&index).await?;
+                deleted += 1;
             }
         }
-        Ok(expired_attempts.len())
+        Ok(deleted)
     }
 }
 

@@ -1,8 +1,9 @@
 //! Files and records of runs in an object store.
 
 mod error;
+mod listing;
 
-use std::{collections::BTreeSet, fmt, io, sync::Arc, time::Duration};
+use std::{fmt, io, sync::Arc, time::Duration};
 
 use futures::{
     FutureExt, StreamExt, TryStreamExt,
@@ -11,11 +12,7 @@ use futures::{
 };
 use hyper::body::Bytes;
 use object_store::{
-    Error, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions,
-    azure::MicrosoftAzure,
-    buffered::BufWriter,
-    list::{PaginatedListOptions, PaginatedListStore},
-    path::Path,
+    Error, ObjectStore, ObjectStoreExt, PutMode, PutOptions, azure::MicrosoftAzure, buffered::BufWriter, path::Path,
 };
 use serde_json::Value;
 use tokio::io::AsyncWriteExt;
@@ -35,12 +32,6 @@ pub(super) use error::store_error;
 
 /// Maximum size of a file that is read, in bytes. Records have at most 512 KiB.
 const MAX_FILE: u64 = 1 << 20;
-/// Maximum memory of a list of files, in bytes.
-const MAX_LIST: usize = 8 << 20;
-/// Maximum length of the path of a listed file, in bytes. Object stores allow about 1,024. Each segment of a parsed path takes memory.
-const MAX_PATH: usize = 4_096;
-/// Number of files in one list response of Azure. The default of 5,000 files would exceed the limit for XML responses.
-const AZURE_PAGE_SIZE: usize = 500;
 /// Length of the parts of an upload, in bytes. Stores require at least 5 MiB.
 const PART_SIZE: usize = 5 << 20;
 
@@ -72,20 +63,6 @@ impl ObjectStoreClient {
     /// Creates a client. `url` appears in messages.
     pub fn new(store: Arc<dyn ObjectStore>, prefix: Path, url: String) -> Self {
         Self { store, azure: None, prefix, url }
-    }
-
-    /// Returns the files below a directory.
-    fn list(&self, directory: &Path) -> BoxStream<'_, Result<ObjectMeta, Error>> {
-        let Some(azure) = &self.azure else { return self.store.list(Some(directory)) };
-        let first = PaginatedListOptions { max_keys: Some(AZURE_PAGE_SIZE), ..PaginatedListOptions::default() };
-        let read_page = move |(prefix, options): (String, Option<PaginatedListOptions>)| async move {
-            let Some(options) = options else { return Ok::<_, Error>(None) };
-            let page = azure.list_paginated(Some(&prefix), options.clone()).await?;
-            let token = page.page_token.filter(|token| !token.is_empty());
-            let next = token.map(|token| PaginatedListOptions { page_token: Some(token), ..options });
-            Ok(Some((stream::iter(page.result.objects).map(Ok), (prefix, next))))
-        };
-        stream::try_unfold((format!("{directory}/"), Some(first)), read_page).try_flatten().boxed()
     }
 
     /// Returns the directory of a namespace.
@@ -159,6 +136,11 @@ impl ObjectStoreClient {
         Ok(self.read_bytes(&self.file_path(run, name)).await?.map(Vec::from))
     }
 
+    /// Reads a record as it is stored. The result is empty if the record does not exist.
+    pub(super) async fn record_bytes(&self, run: &RunRef, part: RecordPart) -> Result<Bytes, StoreError> {
+        Ok(self.read_bytes(&self.file_path(run, &record_file_name(part))).await?.unwrap_or_default())
+    }
+
     /// Returns the record of a section, or `None` if it does not exist.
     pub async fn section_record(&self, run: &RunRef, part: RecordPart) -> Result<Option<CycleRecord>, StoreError> {
         let content = self.read_file(run, &record_file_name(part)).await?;
@@ -223,9 +205,12 @@ impl ObjectStoreClient {
     pub async fn check_complete(&self, run: &RunRef, counted: &[RecordPart]) -> Result<(), StoreError> {
         const NAMED: usize = 5;
         let directory = self.attempt_directory(run);
-        let stored: BTreeSet<RecordPart> = self.list_records(run).await?.into_iter().map(|(part, _)| part).collect();
-        let missing: Vec<String> =
-            counted.iter().filter(|part| !stored.contains(part)).map(|part| record_file_name(*part)).collect();
+        let stored = self.list_records(run).await?;
+        let missing: Vec<String> = counted
+            .iter()
+            .filter(|part| stored.binary_search(part).is_err())
+            .map(|part| record_file_name(*part))
+            .collect();
         if missing.is_empty() {
             return Ok(());
         }
@@ -237,51 +222,6 @@ impl ObjectStoreClient {
             self.url,
             missing[..missing.len().min(NAMED)].join(", "),
         )))
-    }
-
-    /// Returns the paths of the records of a run attempt, from the setup to the summary.
-    pub(super) async fn list_records(&self, run: &RunRef) -> Result<Vec<(RecordPart, Path)>, StoreError> {
-        let files = self.list_files(&self.attempt_directory(run)).await?.into_iter();
-        let mut records: Vec<_> =
-            files.filter_map(|file| Some((self.parse_path(run, &file.location)?.1, file.location))).collect();
-        records.sort();
-        Ok(records)
-    }
-
-    /// Returns the files below a directory.
-    pub(super) async fn list_files(&self, directory: &Path) -> Result<Vec<ObjectMeta>, StoreError> {
-        let context = self.error_context("list", directory);
-        // The list grows by doubling, and the index of the files takes more memory than the list.
-        memory::reserve(4 * MAX_LIST).await.map_err(|error| StoreError::Transient(format!("{context}: {error}")))?;
-        let (mut files, mut bytes) = (Vec::new(), 0);
-        let take = |file: ObjectMeta| {
-            bytes +=
-                size_of::<ObjectMeta>() + file.location.as_ref().len() + file.e_tag.as_ref().map_or(0, String::len);
-            files.push(file);
-            bytes <= MAX_LIST
-        };
-        if self.for_each_file(directory, take).await? {
-            return Ok(files);
-        }
-        Err(StoreError::Permanent(format!("{context}: the directory has more than {} files; delete some", files.len())))
-    }
-
-    /// Calls `take` for each file below a directory until it returns false. Returns whether `take` received all files.
-    pub(super) async fn for_each_file(
-        &self,
-        directory: &Path,
-        mut take: impl FnMut(ObjectMeta) -> bool,
-    ) -> Result<bool, StoreError> {
-        let mut files = self.list(directory);
-        let read = async {
-            while let Some(file) = files.try_next().await? {
-                if file.location.as_ref().len() <= MAX_PATH && !take(file) {
-                    return Ok(false);
-                }
-            }
-            Ok(true)
-        };
-        with_timeout(read).await.map_err(|error| store_error(&self.error_context("list", directory), &error))
     }
 
     /// Stores a record and verifies the stored content. If the record already exists, it is kept as it is.
@@ -327,14 +267,12 @@ impl ObjectStoreClient {
 
     /// Returns all records of a run, ordered by attempt, setup, cycles, cleanup and summary.
     pub async fn read(&self, run: &RunRef) -> Result<Vec<StoredRecord>, StoreError> {
-        let files = self.list_files(&self.run_directory(run)).await?;
-        let parts = files.into_iter().filter_map(|file| {
-            let (attempt, part) = self.parse_path(run, &file.location)?;
-            Some((file.location, attempt, part))
+        let parts = self.find_records(run, &self.run_directory(run)).await?;
+        let found = read_each(parts, |(attempt, part)| {
+            let path = self.file_path(&RunRef { attempt, ..run.clone() }, &record_file_name(part));
+            self.read_record(path, attempt, part).boxed()
         });
-        let found = read_each(parts.collect(), |(path, attempt, part)| self.read_record(path, attempt, part).boxed());
         let mut records: Vec<StoredRecord> = found.try_filter_map(async |record| Ok(record)).try_collect().await?;
-        records.sort_by_key(|record| (record.attempt, record.part));
         for attempt in records.chunk_by_mut(|one, other| one.attempt == other.attempt) {
             let digests = self.indexed_digests(&RunRef { attempt: attempt[0].attempt, ..run.clone() }).await?;
             for record in attempt {

@@ -249,8 +249,8 @@ impl ObjectStoreClient {
         let summary = self.read_file(run, &record_file_name(RecordPart::Summary)).await?;
         let summary = summary.and_then(|text| limits::parse(&text).ok()).unwrap_or_default();
         let mut log = RunLog::new(&summary);
-        let records = read_each(self.list_records(run).await?, |(part, path)| {
-            async move { Ok((part, self.read_bytes(&path).await?.unwrap_or_default())) }.boxed()
+        let records = read_each(self.list_records(run).await?, |part| {
+            async move { Ok((part, self.record_bytes(run, part).await?)) }.boxed()
         });
         let lines = records.map_ok(|(part, text)| match part {
             RecordPart::Summary => log.end().into_bytes(),

@@ -59,9 +59,9 @@ impl ObjectStoreClient {
     /// Writes the metrics of a run attempt. All its cycles must have finished.
     pub async fn write_series(&self, run: &RunRef) -> Result<(), StoreError> {
         let mut cycles = self.list_records(run).await?;
-        cycles.retain(|(part, _)| matches!(part, RecordPart::Cycle(_)));
-        let lines = read_each(cycles, |(_, cycle)| {
-            async move { Ok(format_line(self.read_bytes(&cycle).await?.unwrap_or_default()).into_bytes()) }.boxed()
+        cycles.retain(|part| matches!(part, RecordPart::Cycle(_)));
+        let lines = read_each(cycles, |cycle| {
+            async move { Ok(format_line(self.record_bytes(run, cycle).await?).into_bytes()) }.boxed()
         });
         self.write_stream(run, SERIES_FILE, lines).await
     }

@@ -85,8 +85,8 @@ impl ObjectStoreClient {
 
     async fn delete_step_files(&self, run: &RunRef, part: RecordPart) -> Result<(), StoreError> {
         for directory in self.section_directories(run, part) {
-            for file in self.list_files(&directory).await? {
-                self.delete_file(&file.location).await?;
+            for path in self.list_batch(&directory, None).await?.files.keys() {
+                self.delete_file(path).await?;
             }
         }
         Ok(())
