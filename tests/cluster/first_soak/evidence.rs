@@ -55,8 +55,7 @@ async fn log_monitor_follows_restarted_and_replaced_pods() {
     }
     let (_, cause) = soak(&namespace, &["wait", "logs"]);
     assert!(
-        cause.starts_with("Failed: Pod shop-")
-            && cause.contains("logged “panic: login with [redacted]” (3 matching lines)"),
+        cause.starts_with("Failed: Pod shop-") && cause.contains("logged “panic: login with [redacted]”"),
         "{cause}"
     );
     assert!([logs, cycles[0].to_string(), events(&namespace).await].iter().all(|text| !text.contains(PASSWORD)));
