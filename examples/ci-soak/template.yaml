@@ -26,6 +26,7 @@ spec:
         - {name: memory-leak, metric: monitors.memory-bytes, statistic: GrowthPerHour, max: 1Mi}
         - {name: file-leak, metric: monitors.files, statistic: GrowthPerHour, max: 0}
         - {name: thread-leak, metric: monitors.threads, statistic: GrowthPerHour, max: 0}
+        - {name: cache-hits, metric: steps.environment.outputs.cacheHit, statistic: Mean, min: "0.9"}
     results:
       objectStore:
         url: file:///ci-soak
