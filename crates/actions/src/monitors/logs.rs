@@ -133,8 +133,15 @@ impl LogWatch {
             let follower = self.followers.entry(key).or_insert_with(|| {
                 let (sender, receiver) = watch::channel(progress);
                 let (shared, error) = (self.shared.clone(), Arc::<Mutex<_>>::default());
-                let reader =
-                    Reader { api: api.clone(), pod, container, until: self.since, shared, error: error.clone() };
+                let reader = Reader {
+                    api: api.clone(),
+                    pod,
+                    container,
+                    until: self.since,
+                    gap: None,
+                    shared,
+                    error: error.clone(),
+                };
                 self.tasks.push(fair::spawn(reader.run(receiver)));
                 Follower { progress: sender, error }
             });
@@ -197,6 +204,8 @@ struct Reader {
     container: String,
     /// Time of the latest line that was read.
     until: DateTime<Utc>,
+    /// Time before the first line of the open log. If the container had just restarted, its predecessor has lines in this time.
+    gap: Option<(DateTime<Utc>, DateTime<Utc>)>,
     shared: Arc<Shared>,
     error: Arc<Mutex<Option<String>>>,
 }
@@ -222,9 +231,12 @@ impl Reader {
             if std::mem::replace(&mut known_restarts, restarts) < restarts {
                 _ = self.read(true).await;
             }
+            let result = tokio::select! {
+                result = self.read(false) => result,
+                true = async { progress.wait_for(|it| it.restarts > restarts).await.is_ok() } => continue,
+            };
             // The API server refuses the log of a container that has not started, or has been removed.
-            let failure =
-                self.read(false).await.err().filter(|it| !matches!(it.class, Class::NotFound | Class::Invalid));
+            let failure = result.err().filter(|it| !matches!(it.class, Class::NotFound | Class::Invalid));
             let delay = if is_running || failure.is_some() { RETRY_DELAY } else { Duration::MAX };
             *self.error.lock() =
                 failure.map(|failure| format!("failed to read the log of pod {}: {failure}", self.pod));
@@ -237,12 +249,18 @@ impl Reader {
     async fn read(&mut self, previous: bool) -> Result<(), ApiFailure> {
         let (container, known) = (Some(self.container.clone()), self.until);
         let params = LogParams { container, follow: !previous, previous, ..LogParams::default() };
-        let mut log = LogLines::open(&self.api, &self.pod, params, Some(known)).await?;
+        let gap = self.gap.take_if(|_| previous);
+        let is_new = |at| at > known || gap.is_some_and(|(from, until)| from < at && at < until);
+        let mut log = LogLines::open(&self.api, &self.pod, params, Some(gap.map_or(known, |(from, _)| from))).await?;
+        let mut is_first = !previous;
         *self.error.lock() = None;
         // A proxy can close the request for a quiet log. It is then opened again.
         while let Ok(Some((at, line))) = log.next().await {
+            if std::mem::take(&mut is_first) && at > known {
+                self.gap = Some((known, at));
+            }
             self.until = self.until.max(at);
-            if let Some(pattern) = self.shared.patterns.find(&line).filter(|_| at > known) {
+            if let Some(pattern) = self.shared.patterns.find(&line).filter(|_| is_new(at)) {
                 let mut matches = self.shared.matches.lock();
                 matches.counts.entry(self.pod.clone()).or_insert_with(|| (0, pattern.to_owned())).0 += 1;
                 if matches.lines.len() < MAX_MATCHED_LINES {
