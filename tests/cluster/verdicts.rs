@@ -64,10 +64,8 @@ async fn slow_tail_and_late_leak_are_found() {
     }
     assert!(code == Some(1) && table.contains("The tail changed, and the median did not."), "{code:?} {table}");
     let markdown = report(&namespace, "after", "report.md");
-    assert!(
-        markdown.lines().find(|line| line.starts_with("- ")).unwrap().contains("memoryBytes rises by"),
-        "{markdown}"
-    );
+    let first_sentence = markdown.lines().find(|line| line.starts_with("**")).unwrap();
+    assert!(first_sentence.contains("growth of steps.load.outputs.memoryBytes"), "{markdown}");
     namespace.delete().await;
 }
 
