@@ -36,20 +36,50 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: hub-switchover}
 rules:
-  - {apiGroups: [cluster.open-cluster-management.io], resources: [managedclusters, backupschedules], verbs: [get, list, watch, patch]}
-  # Required for `oldHubAction: decommission`.
-  - {apiGroups: [cluster.open-cluster-management.io], resources: [managedclusters], verbs: [create, delete]}
-  - {apiGroups: [cluster.open-cluster-management.io], resources: [restores], verbs: [get, list, watch, create, delete]}
-  - {apiGroups: [observability.open-cluster-management.io], resources: [multiclusterobservabilities], verbs: [get, list, watch]}
-  - {apiGroups: [apps], resources: [deployments], verbs: [get, list, watch]}
-  - {apiGroups: [apps], resources: [deployments/scale], verbs: [patch]}
-  # Required for the injections and the monitor `observability`.
-  - {apiGroups: [apps], resources: [deployments], verbs: [patch]}
-  - {apiGroups: [""], resources: [pods], verbs: [get, list, watch, delete]}
+  - {apiGroups: [operator.open-cluster-management.io], resources: [multiclusterhubs], verbs: [get, list, watch]}
+  - {apiGroups: [config.openshift.io], resources: [clusterversions], verbs: [get, list, watch]}
+  - {apiGroups: [hive.openshift.io], resources: [clusterdeployments], verbs: [list, watch]}
+  - {apiGroups: [cluster.open-cluster-management.io], resources: [managedclusters], verbs: [list, watch, patch]}
+  # Only `oldHubAction: decommission` uses these, but a run needs the permissions of all its steps.
+  - {apiGroups: [cluster.open-cluster-management.io], resources: [managedclusters], verbs: [get, delete]}
+  - {apiGroups: [operator.open-cluster-management.io], resources: [multiclusterhubs], verbs: [delete]}
+  - {apiGroups: [observability.open-cluster-management.io], resources: [multiclusterobservabilities], verbs: [get, list, watch, delete]}
+  # A fault reads the label that allows it.
   - {apiGroups: [""], resources: [namespaces], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: hub-switchover}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: hub-switchover}
+subjects: [{kind: ServiceAccount, name: switchover, namespace: hub-soak}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: hub-switchover, namespace: open-cluster-management-backup}
+rules:
+  - {apiGroups: [cluster.open-cluster-management.io], resources: [backupschedules, restores], verbs: [get, list, watch, create, patch, delete]}
+  - {apiGroups: [velero.io], resources: [backups, backupstoragelocations], verbs: [list, watch]}
+  # For the faults.
+  - {apiGroups: [apps], resources: [deployments], resourceNames: [velero], verbs: [get, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: hub-switchover, namespace: open-cluster-management-backup}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: hub-switchover}
+subjects: [{kind: ServiceAccount, name: switchover, namespace: hub-soak}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: hub-switchover, namespace: open-cluster-management-observability}
+rules:
+  - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [list, watch]}
+  - {apiGroups: [apps], resources: [deployments, deployments/scale], resourceNames: [observability-observatorium-api], verbs: [patch]}
+  - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [observability-thanos-compact], verbs: [patch]}
+  # For the faults.
+  - {apiGroups: [""], resources: [pods], verbs: [get, list, delete]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: hub-switchover, namespace: open-cluster-management-observability}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: hub-switchover}
 subjects: [{kind: ServiceAccount, name: switchover, namespace: hub-soak}]

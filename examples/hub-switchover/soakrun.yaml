@@ -17,5 +17,7 @@ spec:
   roleSwapPolicy: AfterSuccess
   parameters:
     - {name: method, value: passive}                        # or full
-    - {name: oldHubAction, value: secondary}                # or decommission
+    - {name: oldHubAction, value: secondary}                # or decommission, or none
+    - {name: fault, value: random}                          # or none, pause-backup, delay-restore, kill-observability-pod
+    - {name: faultPhase, value: activation}
     - {name: faultTime, value: 30s}

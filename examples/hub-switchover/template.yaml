@@ -1,4 +1,4 @@
-# Phases, faults and monitors of a switchover between two management hubs.
+# Phases, faults and monitors of a switchover between two management hubs. Each cycle activates the hub with the role `secondary`.
 apiVersion: soak.dev/v1alpha1
 kind: SoakTemplate
 metadata:
@@ -6,194 +6,355 @@ metadata:
   namespace: hub-soak
 spec:
   parameters:
-    - {name: method, default: passive, enum: [passive, full], description: "Restore method. `passive` requires that the other hub already has most of the data"}
-    - {name: oldHubAction, default: secondary, enum: [secondary, decommission], description: "Whether the old hub becomes the secondary one, or its clusters are deleted"}
+    - {name: method, default: passive, enum: [passive, full], description: "Whether to activate the passive Restore, or to restore everything again"}
+    - {name: oldHubAction, default: secondary, enum: [secondary, decommission, none], description: "Whether the old hub gets a passive Restore, is removed, or stays as it is"}
+    - {name: fault, default: none, enum: [none, pause-backup, delay-restore, kill-observability-pod, random], description: "Fault of each cycle"}
+    - {name: faultPhase, default: activation, enum: [primary-prep, activation, post-activation, finalization], description: "Phase at whose start the fault is injected"}
     - {name: faultTime, type: Duration, default: 30s, maximum: 5m, description: "Duration of the faults"}
+    - {name: clusterLabel, default: name, description: "Label that the tested ManagedClusters have. All of them have `name`"}
+    - {name: schedule, default: schedule-acm, description: "Name of the BackupSchedule on both hubs"}
+    - {name: restore, default: restore-acm-passive-sync, description: "Name of the passive Restore on both hubs"}
   runSpec:
-    cycleTimeout: 30m
+    cycleTimeout: 90m
+    cleanupTimeout: 60m
     failurePolicy: {maxFailures: 5, maxConsecutiveFailures: 2}
     failureRules:
-      # On real hubs, 7 of 46 restores ended with errors, and succeeded after a retry.
-      - {when: "failure.reason == 'ConditionFailed' && failure.message.endsWith('status.phase is FinishedWithErrors')", class: Transient}
-    criteria: {minSuccessRate: "0.95"}
+      # The hub refuses the activation while the passive Restore processes a backup.
+      - {when: "failure.reason == 'AdmissionDenied' && failure.message.contains('restore')", class: Transient}
+    criteria:
+      minSuccessRate: "0.95"
+      checks: [{name: transient-failures, metric: cycles, statistic: TransientFailureRate, max: 14.9%}]
     mutex: {name: hubs}
+    snapshots:
+      - &hub {apiVersion: operator.open-cluster-management.io/v1, kind: MultiClusterHub, name: multiclusterhub, namespace: open-cluster-management}
+      - &platform {apiVersion: config.openshift.io/v1, kind: ClusterVersion, name: version}
     phases:
       - name: preflight
-        timeout: 5m
-        steps:
-          # Brings both hubs into the state that their roles require. This changes something only after a failed cycle.
-          - name: set-hub-roles
-            parallel:
-              - {name: primary-backups, patch: {cluster: primary, objectRef: &schedule {apiVersion: cluster.open-cluster-management.io/v1beta1, kind: BackupSchedule, name: schedule, namespace: open-cluster-management-backup}, patch: {spec: {paused: false}}}}
-              - {name: secondary-backups, patch: {cluster: secondary, objectRef: *schedule, patch: {spec: {paused: true}}}}
-              - {name: primary-observability, scale: {cluster: primary, objectRef: &api {apiVersion: apps/v1, kind: Deployment, name: observatorium-api, namespace: open-cluster-management-observability}, replicas: 2}}
-              - {name: secondary-observability, scale: {cluster: secondary, objectRef: *api, replicas: 0}}
-              - {name: primary-cluster-1, patch: &accepted {cluster: primary, objectRef: &cluster-1 {apiVersion: cluster.open-cluster-management.io/v1, kind: ManagedCluster, name: cluster-1}, patch: {spec: {hubAcceptsClient: true}}}}
-              - {name: primary-cluster-2, patch: {<<: *accepted, objectRef: &cluster-2 {apiVersion: cluster.open-cluster-management.io/v1, kind: ManagedCluster, name: cluster-2}}}
-              - {name: primary-cluster-3, patch: {<<: *accepted, objectRef: &cluster-3 {apiVersion: cluster.open-cluster-management.io/v1, kind: ManagedCluster, name: cluster-3}}}
-              # `apply` instead of `patch`, because the clusters do not exist on a decommissioned hub.
-              - {name: secondary-cluster-1, apply: &unaccepted {cluster: secondary, deleteAfter: Never, force: true, manifest: {apiVersion: cluster.open-cluster-management.io/v1, kind: ManagedCluster, metadata: {name: cluster-1}, spec: {hubAcceptsClient: false}}}}
-              - {name: secondary-cluster-2, apply: {<<: *unaccepted, manifest: {apiVersion: cluster.open-cluster-management.io/v1, kind: ManagedCluster, metadata: {name: cluster-2}, spec: {hubAcceptsClient: false}}}}
-              - {name: secondary-cluster-3, apply: {<<: *unaccepted, manifest: {apiVersion: cluster.open-cluster-management.io/v1, kind: ManagedCluster, metadata: {name: cluster-3}, spec: {hubAcceptsClient: false}}}}
-          - name: backups-enabled
-            wait:
-              cluster: primary
-              objectRef: *schedule
-              successCondition: "object.status.phase == 'Enabled' && object.status.backups >= 1"
-              failureCondition: "object.?status.?phase.orValue('') == 'FailedValidation'"
-          - name: secondary-paused
-            wait: {cluster: secondary, objectRef: *schedule, successCondition: "object.status.phase == 'Paused'"}
-          - name: restore-operator
-            wait: &restores-possible
-              cluster: secondary
-              objectRef: &velero {apiVersion: apps/v1, kind: Deployment, name: velero, namespace: open-cluster-management-backup}
-              successCondition: "object.spec.replicas > 0 && ready(object)"
-          - name: clusters-available
-            parallel:
-              - {name: cluster-1, wait: &available {cluster: primary, objectRef: *cluster-1, successCondition: "object.status.conditions.exists(c, c.type == 'ManagedClusterConditionAvailable' && c.status == 'True')"}}
-              - {name: cluster-2, wait: {<<: *available, objectRef: *cluster-2}}
-              - {name: cluster-3, wait: {<<: *available, objectRef: *cluster-3}}
-      - name: primary-prep
-        timeout: 5m
-        steps:
-          - name: pause-backup
-            patch: {cluster: primary, objectRef: *schedule, patch: {spec: {paused: true}}}
-          - name: paused
-            wait: {cluster: primary, objectRef: *schedule, successCondition: "object.status.phase == 'Paused'"}
-            outputs: [{name: backup, value: "object.status.lastBackup"}]
-          - name: observability-down
-            scale: {cluster: primary, objectRef: *api, replicas: 0}
-      - name: activation
         timeout: 15m
         steps:
-          - name: restore
-            retry: {limit: 3, backoff: 2s, when: "failure.class == 'Transient'"}
-            resource:
+          - name: hub-exists
+            assert:
+              conditions: [{expression: "params.oldHubAction != 'decommission' || run.succeeded == 0", message: "the other hub was decommissioned; set cycles to 1"}]
+          - name: product
+            wait: &hub-healthy {cluster: primary, objectRef: *hub, successCondition: "object.status.phase == 'Running'"}
+            outputs: [{name: version, value: object.status.currentVersion}]
+          - name: same-product
+            wait:
               cluster: secondary
+              objectRef: *hub
+              successCondition: object.status.phase == 'Running' && object.status.currentVersion == steps.product.outputs.version
+              failureCondition: object.status.currentVersion != steps.product.outputs.version
+          - name: platforms
+            parallel:
+              - name: primary
+                wait: {cluster: primary, objectRef: *platform, successCondition: object != null}
+                outputs: &platform-outputs [{name: id, value: object.spec.clusterID}, {name: version, value: object.status.desired.version}]
+              - {name: secondary, wait: {cluster: secondary, objectRef: *platform, successCondition: object != null}, outputs: *platform-outputs}
+          - name: storages
+            list: {cluster: primary, apiVersion: velero.io/v1, kind: BackupStorageLocation, namespace: open-cluster-management-backup}
+          - name: has-storage
+            assert: {conditions: [{expression: steps.storages.outputs.count > 0, message: the active hub has no BackupStorageLocation}]}
+          - name: storage-available
+            parallel:
+              - name: primary
+                wait: &storage-available
+                  cluster: primary
+                  objectRef: {apiVersion: velero.io/v1, kind: BackupStorageLocation, namespace: open-cluster-management-backup, name: "${steps.storages.outputs.names.split(',')[0]}"}
+                  successCondition: object.status.phase == 'Available'
+              - {name: secondary, wait: {<<: *storage-available, cluster: secondary}}
+          - name: schedule
+            wait:
+              cluster: primary
+              objectRef: &schedule {apiVersion: cluster.open-cluster-management.io/v1beta1, kind: BackupSchedule, name: "${params.schedule}", namespace: open-cluster-management-backup}
+              successCondition: object.status.phase == 'Enabled' && object.spec.useManagedServiceAccount
+              failureCondition: object == null || !object.spec.?useManagedServiceAccount.orValue(false)
+            outputs: [{name: cron, value: object.spec.veleroSchedule}, {name: ttl, value: "object.spec.?veleroTtl.orValue('720h')"}]
+          - name: backups
+            list: &backups
+              cluster: primary
+              apiVersion: velero.io/v1
+              kind: Backup
+              namespace: open-cluster-management-backup
+              limit: 64
+              selector:
+                matchLabels:
+                  velero.io/schedule-name: acm-managed-clusters-schedule
+                  cluster.open-cluster-management.io/backup-cluster: "${steps['platforms/primary'].outputs.id}"
+          - name: backup
+            wait:
+              cluster: primary
+              # Names end with the time of the backup.
+              objectRef: &backup {apiVersion: velero.io/v1, kind: Backup, namespace: open-cluster-management-backup, name: "${steps.backups.outputs.names.split(',').sort().reverse()[0]}"}
+              successCondition: object.status.phase == 'Completed'
+              failureCondition: object.status.phase.contains('Failed')
+            outputs: [{name: startedAt, value: object.status.startTimestamp}]
+          - name: clusters
+            list: &clusters
+              cluster: primary
+              apiVersion: cluster.open-cluster-management.io/v1
+              kind: ManagedCluster
+              selector:
+                matchExpressions:
+                  - {key: "${params.clusterLabel}", operator: Exists}
+                  - {key: local-cluster, operator: NotIn, values: ["true"]}
+          - name: has-clusters
+            assert: {conditions: [{expression: steps.clusters.outputs.count > 0, message: "no ManagedCluster has the label ${params.clusterLabel}"}]}
+          - name: cluster-in-backup
+            forEach: {step: clusters}
+            wait:
+              <<: &connected
+                cluster: primary
+                objectRef: &cluster {apiVersion: cluster.open-cluster-management.io/v1, kind: ManagedCluster, name: "${item}"}
+                successCondition: "['ManagedClusterJoined', 'ManagedClusterConditionAvailable'].all(t, object.status.conditions.exists(c, c.type == t && c.status == 'True'))"
+              failureCondition: timestamp(object.metadata.creationTimestamp) > timestamp(steps.backup.outputs.startedAt)
+          # Without preserveOnDelete, Hive destroys a cluster when the old hub is removed.
+          - name: preserve-on-delete
+            when: params.oldHubAction == 'decommission'
+            forEach: {step: clusters}
+            wait:
+              cluster: primary
+              objectRef: {apiVersion: hive.openshift.io/v1, kind: ClusterDeployment, name: "${item}", namespace: "${item}"}
+              successCondition: object == null || object.spec.?preserveOnDelete.orValue(false)
+              failureCondition: object != null && !object.spec.?preserveOnDelete.orValue(false)
+          - name: observability
+            wait:
+              cluster: primary
+              objectRef: &api {apiVersion: apps/v1, kind: Deployment, name: observability-observatorium-api, namespace: open-cluster-management-observability}
+              successCondition: object.spec.replicas > 0 && ready(object)
+            outputs:
+              - {name: replicas, value: object.spec.replicas}
+              # Expressions have no random numbers, so `random` mixes the seed of the run with the cycle.
+              - name: fault
+                value: "params.fault != 'random' ? params.fault : ['pause-backup', 'delay-restore', 'kill-observability-pod'][(run.seed % 1009 + cycle.number * cycle.number * 617) % 1009 % 3]"
+          - name: start-sync
+            when: params.method == 'passive' && params.oldHubAction == 'none' && run.succeeded > 0
+            apply: &passive-restore
+              cluster: secondary
+              deleteAfter: Never
               manifest:
                 apiVersion: cluster.open-cluster-management.io/v1beta1
                 kind: Restore
-                metadata: {namespace: open-cluster-management-backup}
+                metadata: {name: "${params.restore}", namespace: open-cluster-management-backup}
                 spec:
+                  syncRestoreWithNewBackups: true
+                  cleanupBeforeRestore: CleanupRestored
+                  veleroManagedClustersBackupName: skip
+                  veleroCredentialsBackupName: latest
+                  veleroResourcesBackupName: latest
+          # The Restore can be missing or `Running` for a while, so this step waits.
+          - name: in-sync
+            when: params.method == 'passive' || params.oldHubAction == 'secondary'
+            wait: &in-sync
+              cluster: secondary
+              objectRef: &restore {apiVersion: cluster.open-cluster-management.io/v1beta1, kind: Restore, name: "${params.restore}", namespace: open-cluster-management-backup}
+              successCondition: object.status.phase == 'Enabled' && object.spec.syncRestoreWithNewBackups
+              failureCondition: object.status.phase.startsWith('Finished')
+
+      - name: primary-prep
+        timeout: 10m
+        steps:
+          - name: pause-backups
+            patch: {cluster: primary, objectRef: *schedule, patch: {spec: {paused: true}}}
+          - name: paused
+            wait: {cluster: primary, objectRef: *schedule, successCondition: "object.status.phase == 'Paused'"}
+          # Otherwise, the old hub would import the clusters again.
+          - name: disable-import
+            forEach: {step: clusters}
+            patch: &disable-import {cluster: primary, objectRef: *cluster, patch: {metadata: {annotations: {import.open-cluster-management.io/disable-auto-import: ""}}}}
+          - name: stop-observability
+            parallel:
+              - name: compactor
+                scale: &stop-compactor
+                  cluster: primary
+                  objectRef: &compactor {apiVersion: apps/v1, kind: StatefulSet, name: observability-thanos-compact, namespace: open-cluster-management-observability}
+                  replicas: 0
+              - {name: api, scale: {cluster: primary, objectRef: *api, replicas: 0}}
+
+      - name: activation
+        timeout: 45m
+        steps:
+          - name: activate
+            when: params.method == 'passive'
+            retry: {limit: 8, backoff: 2s, when: failure.class == 'Transient'}
+            patch: {cluster: secondary, objectRef: *restore, patch: {spec: {veleroManagedClustersBackupName: latest}}}
+          - name: stop-sync
+            when: params.method == 'full'
+            delete: {cluster: secondary, objectRef: *restore}
+          - name: restore-all
+            when: params.method == 'full'
+            apply: &full-restore
+              cluster: secondary
+              deleteAfter: Never
+              manifest:
+                apiVersion: cluster.open-cluster-management.io/v1beta1
+                kind: Restore
+                metadata: {name: "${params.restore}", namespace: open-cluster-management-backup}
+                spec:
+                  cleanupBeforeRestore: CleanupRestored
                   veleroManagedClustersBackupName: latest
                   veleroCredentialsBackupName: latest
                   veleroResourcesBackupName: latest
-                  cleanupBeforeRestore: CleanupRestored
-                  syncRestoreWithNewBackups: "${params.method == 'passive'}"
-              successCondition: "object.status.phase == 'Finished'"
-              failureCondition: "object.status.phase in ['FinishedWithErrors', 'Error']"
-              deleteAfter: Cycle
-            outputs: [{name: backup, value: "object.status.restoredBackup"}]
-          - name: release-clusters
-            parallel:
-              - {name: cluster-1, patch: &release {cluster: primary, objectRef: *cluster-1, patch: {spec: {hubAcceptsClient: false}}}}
-              - {name: cluster-2, patch: {<<: *release, objectRef: *cluster-2}}
-              - {name: cluster-3, patch: {<<: *release, objectRef: *cluster-3}}
-          - name: activate
-            parallel:
-              - {name: cluster-1, patch: &accept {cluster: secondary, objectRef: *cluster-1, patch: {spec: {hubAcceptsClient: true}}}}
-              - {name: cluster-2, patch: {<<: *accept, objectRef: *cluster-2}}
-              - {name: cluster-3, patch: {<<: *accept, objectRef: *cluster-3}}
-      - name: post-activation
-        timeout: 15m
-        steps:
-          - &clusters-connected
-            name: clusters-connected
-            parallel:
-              - {name: cluster-1, wait: {<<: *available, cluster: secondary}}
-              - {name: cluster-2, wait: {<<: *available, cluster: secondary, objectRef: *cluster-2}}
-              - {name: cluster-3, wait: {<<: *available, cluster: secondary, objectRef: *cluster-3}}
-          - name: observability-up
-            scale: {cluster: secondary, objectRef: *api, replicas: 2}
-          - name: observability-ready
-            wait: &observability-ready
+          - name: restored
+            timeout: 30m
+            wait: &restored
               cluster: secondary
-              objectRef: &observability {apiVersion: observability.open-cluster-management.io/v1beta2, kind: MultiClusterObservability, name: observability}
-              successCondition: ready(object)
-          - name: enable-backup
-            patch: {cluster: secondary, objectRef: *schedule, patch: {spec: {paused: false}}}
-      - name: finalization
+              objectRef: *restore
+              successCondition: >-
+                object.status.?veleroManagedClustersRestoreName.orValue('') != '' && (object.status.phase == 'Finished'
+                || object.status.phase == 'FinishedWithErrors' && size(object.status.messages) > 0 && object.status.messages.all(m, m.contains('already available')))
+              failureCondition: >-
+                object.status.phase == 'FinishedWithErrors'
+                && (!has(object.status.messages) || object.status.messages.exists(m, !m.contains('already available')))
+
+      - name: post-activation
         timeout: 20m
         steps:
-          - name: backup-created
-            wait: {cluster: secondary, objectRef: *schedule, successCondition: "object.status.phase == 'Enabled' && object.status.backups >= 1"}
-          # Deletes the clusters only from a decommissioned hub. For other hubs, the steps delete `none`, which does not exist.
-          - name: delete-clusters
+          - name: enable-import
+            forEach: {step: clusters}
+            # `kubectl apply` would drop a null outside of an expression.
+            patch: &enable-import {cluster: secondary, objectRef: *cluster, patch: {metadata: {annotations: "${ {'import.open-cluster-management.io/disable-auto-import': null} }"}}}
+          - name: connected
+            forEach: {step: clusters}
+            wait: {<<: *connected, cluster: secondary}
+          - name: restart-api
+            patch: {cluster: secondary, objectRef: *api, patch: {spec: {template: {metadata: {annotations: {soak.dev/restarted-by: "${run.uid}-${run.attempt}-${cycle.number}"}}}}}}
+          - name: start-observability
             parallel:
-              - {name: cluster-1, delete: {cluster: primary, objectRef: {<<: *cluster-1, name: "${params.oldHubAction == 'decommission' ? 'cluster-1' : 'none'}"}}}
-              - {name: cluster-2, delete: {cluster: primary, objectRef: {<<: *cluster-1, name: "${params.oldHubAction == 'decommission' ? 'cluster-2' : 'none'}"}}}
-              - {name: cluster-3, delete: {cluster: primary, objectRef: {<<: *cluster-1, name: "${params.oldHubAction == 'decommission' ? 'cluster-3' : 'none'}"}}}
-          - name: clusters-released
-            parallel:
-              - {name: cluster-1, wait: &released {cluster: primary, objectRef: *cluster-1, successCondition: "params.oldHubAction == 'decommission' ? object == null : object.status.conditions.exists(c, c.type == 'ManagedClusterConditionAvailable' && c.status == 'Unknown')"}}
-              - {name: cluster-2, wait: {<<: *released, objectRef: *cluster-2}}
-              - {name: cluster-3, wait: {<<: *released, objectRef: *cluster-3}}
-      # Verifies that all faults are reverted and no data was lost.
-      - name: validation
-        timeout: 10m
+              - {name: compactor, scale: &start-compactor {cluster: secondary, objectRef: *compactor, replicas: 1}}
+              - {name: api, scale: &start-api {cluster: secondary, objectRef: *api, replicas: "${steps.observability.outputs.replicas}"}}
+          - name: api-restarted
+            wait: {cluster: secondary, objectRef: *api, successCondition: ready(object)}
+
+      - name: finalization
+        timeout: 30m
         steps:
-          - {name: restore-operator-ready, wait: *restores-possible}
-          - {name: observability-recovered, wait: *observability-ready}
-          - *clusters-connected
-          - name: nothing-lost
-            wait:
+          # A BackupSchedule fails its validation while a Restore is active.
+          - name: delete-restore
+            delete: {cluster: secondary, objectRef: *restore}
+          # An old BackupSchedule would report a `BackupCollision`.
+          - name: delete-schedule
+            delete: {cluster: secondary, objectRef: *schedule}
+          - name: create-schedule
+            apply: &new-schedule
+              cluster: secondary
+              deleteAfter: Never
+              manifest:
+                apiVersion: cluster.open-cluster-management.io/v1beta1
+                kind: BackupSchedule
+                metadata: {name: "${params.schedule}", namespace: open-cluster-management-backup}
+                spec: {veleroSchedule: "${steps.schedule.outputs.cron}", veleroTtl: "${steps.schedule.outputs.ttl}", useManagedServiceAccount: true}
+          - name: enabled
+            wait: &enabled
               cluster: secondary
               objectRef: *schedule
-              # The restored backup is the last one of the old hub, and the new hub has created another one since.
-              successCondition: >-
-                !object.spec.paused && object.status.phase == 'Enabled'
-                && steps.restore.outputs.backup == steps.paused.outputs.backup
-                && object.status.lastBackup > steps.paused.outputs.backup
+              successCondition: object.status.phase == 'Enabled'
+              failureCondition: object.status.phase in ['Failed', 'BackupCollision']
+            outputs: &created-at [{name: createdAt, value: object.metadata.creationTimestamp}]
+          - name: new-backups
+            list:
+              <<: *backups
+              cluster: secondary
+              selector:
+                matchLabels:
+                  velero.io/schedule-name: acm-managed-clusters-schedule
+                  cluster.open-cluster-management.io/backup-cluster: "${steps['platforms/secondary'].outputs.id}"
+          - name: new-backup
+            wait: &new-backup
+              cluster: secondary
+              objectRef: {<<: *backup, name: "${steps['new-backups'].outputs.names.split(',').sort().reverse()[0]}"}
+              successCondition: object.status.phase == 'Completed' && timestamp(object.metadata.creationTimestamp) >= timestamp(steps.enabled.outputs.createdAt)
+              failureCondition: object.status.phase.contains('Failed')
+          - name: hub-healthy
+            wait: {<<: *hub-healthy, cluster: secondary}
+          - name: sync-old-hub
+            when: params.oldHubAction == 'secondary'
+            apply: {<<: *passive-restore, cluster: primary}
+          - name: old-hub-in-sync
+            when: params.oldHubAction == 'secondary'
+            wait: {<<: *in-sync, cluster: primary}
+          - name: remove-observability
+            when: params.oldHubAction == 'decommission'
+            delete: {cluster: primary, objectRef: {apiVersion: observability.open-cluster-management.io/v1beta2, kind: MultiClusterObservability, name: observability}}
+          - name: remove-cluster
+            when: params.oldHubAction == 'decommission'
+            forEach: {step: clusters}
+            delete: {cluster: primary, objectRef: *cluster}
+          - name: remove-hub
+            when: params.oldHubAction == 'decommission'
+            delete: {cluster: primary, objectRef: *hub}
+
+      # After a failure, the roles stay as they were, so this phase activates the primary hub again. A hub that is partly removed stays passive.
+      - name: rollback
+        finally: true
+        when: >-
+          phases['primary-prep'].attempt > 0 && phases.finalization.outcome != 'Succeeded'
+          && steps['remove-observability'].attempt == 0
+        steps:
+          - {name: stop-new-backups, delete: {cluster: secondary, objectRef: *schedule}}
+          - {name: stop-new-restore, delete: {cluster: secondary, objectRef: *restore}}
+          - {name: stop-new-compactor, scale: {<<: *stop-compactor, cluster: secondary}}
+          - {name: moved, list: {<<: *clusters, cluster: secondary}}
+          - {name: release, forEach: {step: moved}, patch: {<<: *disable-import, cluster: secondary}}
+          - {name: accept, forEach: {step: clusters}, patch: {<<: *enable-import, cluster: primary}}
+          - {name: stop-old-backups, delete: {cluster: primary, objectRef: *schedule}}
+          - {name: stop-old-sync, delete: {cluster: primary, objectRef: *restore}}
+          - {name: restore-back, when: phases.activation.attempt > 0, apply: {<<: *full-restore, cluster: primary}}
+          - {name: restored-back, when: phases.activation.attempt > 0, timeout: 30m, wait: {<<: *restored, cluster: primary}}
+          - {name: finish-restore, delete: {cluster: primary, objectRef: *restore}}
+          - {name: resume-backups, apply: {<<: *new-schedule, cluster: primary}}
+          - {name: resume-compactor, scale: {<<: *start-compactor, cluster: primary}}
+          - {name: resume-api, scale: {<<: *start-api, cluster: primary}}
+          - {name: enabled, timeout: 5m, wait: {<<: *enabled, cluster: primary}, outputs: *created-at}
+          - {name: new-backups, list: *backups}
+          - {name: new-backup, timeout: 20m, wait: {<<: *new-backup, cluster: primary}}
+          - {name: resume-sync, apply: *passive-restore}
+          - {name: verify-cluster, forEach: {step: clusters}, timeout: 10m, wait: *connected}
+          - {name: verify-secondary, timeout: 15m, wait: *in-sync}
+
     injections:
-      - name: delay-restore
-        phase: activation
-        cycleInterval: 3                     # with an odd number, the fault affects both hubs in turn
-        cluster: secondary
-        template:
-          target: *velero
+      # The steps pause and resume the BackupSchedule themselves, so this fault stops the program that writes the backups.
+      - name: pause-backup
+        when: steps.observability.outputs.fault == 'pause-backup'
+        phase: "${params.faultPhase}"
+        cluster: primary
+        template: &stop-velero
+          target: {apiVersion: apps/v1, kind: Deployment, name: velero, namespace: open-cluster-management-backup}
           scale: {replicas: 0}
           duration: "${params.faultTime}"
-      - name: random
-        phase: activation
-        probability: "0.25"
-        initialDelay: 500ms                  # lets delay-restore start first
+      - name: delay-restore
+        when: steps.observability.outputs.fault == 'delay-restore'
+        phase: "${params.faultPhase}"
         cluster: secondary
-        template:
-          alternatives:
-            # If delay-restore has scaled the Deployment down, this injection is skipped.
-            - {name: restore-operator-down, target: {<<: *velero, filter: object.spec.replicas > 0}, scale: {replicas: 0}}
-            - {name: restore-pod-killed, target: {kind: Pod, namespace: open-cluster-management-backup, selector: {matchLabels: {app: velero}}}, podKill: {}}
-          duration: "${params.faultTime}"
-          onNoTarget: Skip
-      # The new hub starts backups and observability just before this phase.
-      - name: pause-backup
-        phase: finalization
-        cycleInterval: 5
-        cluster: secondary
-        template:
-          target: *schedule
-          patch: {patch: {spec: {paused: true}}}
-          duration: "${params.faultTime}"
+        template: *stop-velero
       - name: kill-observability-pod
-        phase: finalization
-        cycleInterval: 3
+        when: steps.observability.outputs.fault == 'kill-observability-pod'
+        phase: "${params.faultPhase}"
         cluster: secondary
         template:
-          target: {kind: Pod, namespace: open-cluster-management-observability, selector: {matchLabels: {app: observatorium-api}}}
+          target: {kind: Pod, namespace: open-cluster-management-observability, selector: {matchLabels: {app.kubernetes.io/name: thanos-query}}}
           podKill: {}
-          recovery:
-            objectRef: *observability
-            successCondition: ready(object)
+
     monitors:
-      - name: restore-operator
-        cluster: secondary
-        resource: *velero
-        value: "object.?status.?readyReplicas.orValue(0)"
-        alerts: [{name: RestoreOperatorDown, when: "value < 1", severity: Critical}]
+      - &cluster-monitor
+        name: primary-clusters
+        cluster: primary
+        resource: {apiVersion: cluster.open-cluster-management.io/v1, kind: ManagedCluster}
+        alerts:
+          # A hub that has handed a cluster over no longer reaches it.
+          - name: ClusterUnavailable
+            when: >-
+              !('import.open-cluster-management.io/disable-auto-import' in object.metadata.?annotations.orValue({}))
+              && !object.?status.?conditions.orValue([]).exists(c, c.type == 'ManagedClusterConditionAvailable' && c.status == 'True')
+            for: 5m
+            severity: Critical
+      - {<<: *cluster-monitor, name: secondary-clusters, cluster: secondary}
+      - &backup-monitor
+        name: primary-backups
+        cluster: primary
+        resource: {apiVersion: cluster.open-cluster-management.io/v1beta1, kind: BackupSchedule, namespace: open-cluster-management-backup}
+        alerts: [{name: BackupFailing, when: "!(object.?status.?phase.orValue('') in ['Enabled', 'Paused'])", for: 10m, severity: Critical}]
+      - {<<: *backup-monitor, name: secondary-backups, cluster: secondary}
       - name: restores
         cluster: secondary
         resource: {apiVersion: cluster.open-cluster-management.io/v1beta1, kind: Restore, namespace: open-cluster-management-backup}
-        alerts: [{name: RestoreFailed, when: "object.status.phase in ['FinishedWithErrors', 'Error']"}]
-      - name: observability
-        cluster: secondary
-        podHealth: {namespace: open-cluster-management-observability, selector: {matchLabels: {app: observatorium-api}}}
+        alerts: [{name: RestoreStalled, when: "!(object.?status.?phase.orValue('') in ['Enabled', 'Finished', 'FinishedWithErrors'])", for: 15m, severity: Critical}]

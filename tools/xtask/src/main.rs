@@ -43,7 +43,7 @@ enum Command {
         /// Name of the cluster. The command starts the cluster if it does not run. hub-switchover uses two other clusters.
         #[arg(long, default_value = "demo")]
         cluster: String,
-        /// Scenario to run. Defaults to all scenarios.
+        /// Scenario to run. Defaults to all scenarios, except for hub-switchover, which accepts `all`.
         #[arg(long)]
         scenario: Option<String>,
         /// Duration of the run in hours, instead of the few iterations of a scenario (only ci-soak).
@@ -162,8 +162,9 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
         Command::Demo(options) => demo::run(options),
         Command::Fuzz { seconds } => checks::suite::fuzz(seconds),
         Command::Test(options) => checks::suite::run(&options),
-        Command::Example { name, fast, cycles, resume, .. } if name == examples::hub_switchover::NAME => {
-            println!("{}", examples::hub_switchover::run(&examples::hub_switchover::Options { fast, cycles, resume })?);
+        Command::Example { name, fast, cycles, resume, scenario, .. } if name == examples::hub_switchover::NAME => {
+            let options = examples::hub_switchover::Options { fast, cycles, resume, scenario };
+            println!("{}", examples::hub_switchover::run(&options)?);
             Ok(())
         }
         Command::Example { name, cluster, scenario, hours, .. } if name == examples::ci_soak::NAME => {

@@ -1,18 +1,29 @@
 //! Simulates the controllers of two management hubs, so that the example does not need the product.
 //!
-//! The program reconciles all objects of both hubs several times per second. Backups, restores and the start of pods take
-//! time, restores can fail, and managed clusters connect to a hub one after the other.
+//! The program reconciles all objects of both hubs several times per second. It has the phases and fields of the real
+//! controllers, and its own messages.
 
-mod hub;
+mod api;
+mod clusters;
+mod objects;
+mod problems;
+mod restores;
+mod schedules;
+mod simulation;
+#[cfg(test)]
+mod tests;
 mod timing;
+mod velero;
 
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use anyhow::{Context, Result};
 use clap::Parser;
 
-use hub::{Hub, SharedState};
-use timing::Timing;
+use api::Connection;
+use problems::Problems;
+use simulation::Simulation;
+use timing::{Clock, Timing};
 
 const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -44,44 +55,32 @@ async fn run(options: Options) -> Result<()> {
     rustls::crypto::ring::default_provider()
         .install_default()
         .map_err(|_| anyhow::anyhow!("a TLS provider is already installed"))?;
-    let timing = options.timing;
-    let mut hubs = [
-        Hub::connect(&options.hub_a).await.with_context(|| format!("{}", options.hub_a.display()))?,
-        Hub::connect(&options.hub_b).await.with_context(|| format!("{}", options.hub_b.display()))?,
-    ];
-    let mut shared = SharedState::default();
-    for hub in &hubs {
-        shared.backup = shared.backup.max(hub.latest_backup().await?);
-    }
-    let mut random = fastrand::Rng::with_seed(timing.seed);
+    let hubs = [Connection::open("hub-a", &options.hub_a).await?, Connection::open("hub-b", &options.hub_b).await?];
+    let mut simulation = Simulation { clock: Clock::new(options.timing), problems: Problems::default() };
     println!("simulating the controllers of two hubs");
     loop {
         tokio::select! {
             result = tokio::signal::ctrl_c() => return result.context("failed to install signal handlers"),
             () = tokio::time::sleep(RECONCILE_INTERVAL) => {}
         }
-        if let Err(error) = reconcile(&mut hubs, &mut shared, &timing, &mut random).await {
-            // The next reconcile retries the operation.
+        let known = simulation.problems.history.len();
+        if let Err(error) = reconcile(&hubs, &mut simulation).await {
+            // The next round retries the operation.
             eprintln!("{error:#}");
+        }
+        for problem in &simulation.problems.history[known..] {
+            println!("transient problem: {problem:?}");
         }
     }
 }
 
-async fn reconcile(
-    hubs: &mut [Hub; 2],
-    shared: &mut SharedState,
-    timing: &Timing,
-    random: &mut fastrand::Rng,
-) -> Result<()> {
-    for index in 0..hubs.len() {
-        let other_writes_backups = hubs[1 - index].writes_backups().await?;
-        let [hub_a, hub_b] = hubs;
-        let (hub, other) = if index == 0 { (hub_a, hub_b) } else { (hub_b, hub_a) };
-        hub.create_backups(shared, timing).await?;
-        hub.run_restores(shared, other_writes_backups, timing, random).await?;
-        hub.connect_clusters(index, other, shared, timing).await?;
-        hub.start_pods(timing).await?;
-        hub.update_observability().await?;
+async fn reconcile(connections: &[Connection; 2], simulation: &mut Simulation) -> Result<()> {
+    let hubs = [connections[0].read().await?, connections[1].read().await?];
+    simulation.clock.start_round(chrono::Utc::now());
+    for (index, connection) in connections.iter().enumerate() {
+        for change in simulation.reconcile(&hubs[index], &hubs[1 - index]) {
+            connection.apply(&change).await?;
+        }
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ use crate::{
     bench,
     checks::{audit, faults, linters, text},
     cluster::{self, Running},
-    examples::{ci_soak, hub_switchover, web_service},
+    examples::{ci_soak, example, hub_switchover, web_service},
     generate,
     images::{
         image::{self, ImageSpec},
@@ -29,6 +29,7 @@ use crate::{
 const CLUSTER: &str = "test";
 /// Cluster for the example web-service, whose measurements need the whole machine.
 const WEB_SERVICE_CLUSTER: &str = "service";
+const RAFT_CLUSTER: &str = "raft";
 /// Cluster for the fault campaign.
 const CAMPAIGN_CLUSTER: &str = "faulty";
 /// Long tests, which mostly wait. They run at the same time as the others.
@@ -76,7 +77,7 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the examples ci-soak, hub-switchover and web-service, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the examples ci-soak, hub-switchover, raft-resilience and web-service, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
     pub all: bool,
 }
@@ -141,12 +142,21 @@ fn all(options: &Options) -> Result<()> {
     })?;
     if options.all {
         let switchover = part("hub switchover", || {
-            let results = hub_switchover::run(&hub_switchover::Options { fast: true, cycles: 20, resume: false })?;
-            println!("{results}");
+            for scenario in [None, Some("all".to_owned())] {
+                let options = hub_switchover::Options { fast: true, cycles: 20, resume: false, scenario };
+                println!("{}", hub_switchover::run(&options)?);
+            }
             Ok(())
         });
         hub_switchover::HUBS.into_iter().try_for_each(|hub| remove(hub, options))?;
         switchover?;
+        with_cluster(RAFT_CLUSTER, options, |cluster| {
+            part("Raft resilience", || {
+                let log = workspace::target().join("examples").join("raft-resilience.log");
+                println!("{}", example::run(example::find("raft-resilience")?, cluster, &log, None)?);
+                Ok(())
+            })
+        })?;
         with_cluster(WEB_SERVICE_CLUSTER, options, |cluster| {
             part("web service", || web_service::run(cluster, None, true))
         })?;
