@@ -225,6 +225,13 @@ impl Cluster {
         Ok(stored.filter(|stored| stored.is_intact).and_then(|stored| stored.cycle().ok()))
     }
 
+    /// Returns an artifact of a run attempt with at most `limit` bytes, or `None` if it does not exist.
+    pub async fn read_artifact(&self, run: &RunRef, path: &str, limit: u64) -> Result<Option<Vec<u8>>, ClusterError> {
+        let resolved = self.resolve_run(self.get_run(&run.name).await?).await?;
+        let Some(spec) = &resolved.spec.results.object_store else { return Ok(None) };
+        Ok(self.object_store(spec).await?.read_artifact(run, path, limit).await?.map(Vec::from))
+    }
+
     /// Returns the reference to the latest attempt of a run.
     pub fn run_ref(&self, run: &SoakRun) -> RunRef {
         let attempt = run.status.as_ref().map_or(0, |status| status.attempt);

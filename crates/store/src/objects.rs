@@ -136,6 +136,11 @@ impl ObjectStoreClient {
         Ok(self.read_bytes(&self.file_path(run, name)).await?.map(Vec::from))
     }
 
+    /// Reads an artifact of a run attempt that has at most `limit` bytes. Returns `None` if it does not exist.
+    pub async fn read_artifact(&self, run: &RunRef, name: &str, limit: u64) -> Result<Option<Bytes>, StoreError> {
+        self.read_at_most(&self.file_path(run, name), limit).await
+    }
+
     /// Reads a record as it is stored. The result is empty if the record does not exist.
     pub(super) async fn record_bytes(&self, run: &RunRef, part: RecordPart) -> Result<Bytes, StoreError> {
         Ok(self.read_bytes(&self.file_path(run, &record_file_name(part))).await?.unwrap_or_default())
@@ -313,17 +318,19 @@ impl ObjectStoreClient {
     }
 
     pub(super) async fn read_bytes(&self, path: &Path) -> Result<Option<Bytes>, StoreError> {
+        self.read_at_most(path, MAX_FILE).await
+    }
+
+    async fn read_at_most(&self, path: &Path, limit: u64) -> Result<Option<Bytes>, StoreError> {
         let read = async {
             let file = self.store.get(path).await?;
-            if file.meta.size > MAX_FILE { Ok(None) } else { file.bytes().await.map(Some) }
+            if file.meta.size > limit { Ok(None) } else { file.bytes().await.map(Some) }
         };
         match with_timeout(read).await {
             Ok(Some(bytes)) => Ok(Some(bytes)),
             Ok(None) => {
                 let context = self.error_context("read", path);
-                Err(StoreError::Permanent(format!(
-                    "{context}: the file has more than {MAX_FILE} bytes, so it is not a record"
-                )))
+                Err(StoreError::Permanent(format!("{context}: the file has more than {limit} bytes")))
             }
             Err(Error::NotFound { .. }) => Ok(None),
             Err(error) => Err(store_error(&self.error_context("read", path), &error)),

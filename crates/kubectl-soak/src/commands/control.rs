@@ -89,9 +89,11 @@ pub(super) async fn wait_for_verdict(
         })),
     };
     match (records, report) {
-        (Some(records), Some(directory)) if finished.is_ok() => _ = write_report(&records, None, &directory)?,
+        (Some(records), Some(directory)) if finished.is_ok() => {
+            _ = write_report(cluster, &records, None, &directory).await?
+        }
         // After a timeout, the report describes the cycles until now.
-        (Some(records), Some(directory)) => _ = write_report(&records, None, &directory),
+        (Some(records), Some(directory)) => _ = write_report(cluster, &records, None, &directory).await,
         (Some(records), None) => print_cause(&report::create_report(&records, None)),
         (None, _) => {}
     }
@@ -108,12 +110,14 @@ pub(super) fn verdict_code(status: &RunState) -> u8 {
 }
 
 /// Writes the files of a report, and prints their paths. Returns whether the run has succeeded.
-pub(super) fn write_report(
+pub(super) async fn write_report(
+    cluster: &Cluster,
     records: &RunRecords,
     baseline: Option<&RunRecords>,
     output: &Path,
 ) -> Result<bool, CliError> {
-    let report = report::create_report(records, baseline);
+    let mut report = report::create_report(records, baseline);
+    super::artifacts::copy(cluster, &mut report, output).await;
     let files = report::render_files(&report, records, baseline)?;
     let failed = |path: PathBuf| move |source| CliError::Write { path, source };
     fs::create_dir_all(output).map_err(failed(output.to_owned()))?;

@@ -6,6 +6,7 @@
 //! This file dispatches the commands. The folder may use all other modules of the crate.
 
 pub(crate) mod arguments;
+mod artifacts;
 mod compare;
 mod complete;
 mod control;
@@ -128,7 +129,7 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
         ClusterCommand::Report { run, baseline, attempt, output, exit_code } => {
             let baseline = read_baseline(cluster, &run, baseline).await?;
             let records = read_report_records(cluster, &run, attempt).await?;
-            let has_succeeded = write_report(&records, baseline.as_ref(), &output)?;
+            let has_succeeded = write_report(cluster, &records, baseline.as_ref(), &output).await?;
             Ok(if exit_code && !has_succeeded { ExitCode::FAILURE } else { ExitCode::SUCCESS })
         }
         ClusterCommand::Cycles { run, attempt, output } => {

@@ -232,6 +232,9 @@ pub struct FailureGroup {
     /// Artifacts of the latest failed step. The paths are relative to the directory of the run attempt in the object store.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub artifacts: Vec<String>,
+    /// Artifacts that have a copy under the same path in the directory of the report.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copied_artifacts: Vec<String>,
 }
 
 /// Step that has failed or was retried.

@@ -201,6 +201,11 @@ fn add_failures(out: &mut String, title: &str, groups: &[FailureGroup]) {
         );
     }
     add_hidden_rows(out, groups.len(), MAX_ROWS);
+    for group in groups.iter().filter(|group| !group.copied_artifacts.is_empty()) {
+        let links = group.copied_artifacts.iter().map(|path| format::link(path));
+        let links: Vec<String> = links.map(|[name, url]| format!("[{}]({url})", escape(&name))).collect();
+        add_line(out, format_args!("\nArtifacts of {}: {}", escape(&group.step), links.join(", ")));
+    }
 }
 
 fn add_alerts(out: &mut String, report: &Report) {

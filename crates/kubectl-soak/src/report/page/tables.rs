@@ -216,7 +216,8 @@ pub(super) fn failure_row(group: &FailureGroup) -> Value {
     if let Some(code) = group.exit_code {
         facts.push(("exit code", code.to_string()));
     }
-    facts.extend(group.artifacts.iter().map(|path| ("artifact", path.clone())));
+    let (copied, others): (Vec<_>, Vec<_>) = group.artifacts.iter().partition(|it| group.copied_artifacts.contains(it));
+    facts.extend(others.into_iter().map(|path| ("artifact", path.clone())));
     context! {
         section => format!("{:?}", group.section).to_lowercase(),
         location => location.join(" / "),
@@ -227,6 +228,7 @@ pub(super) fn failure_row(group: &FailureGroup) -> Value {
         cycles => newest.join(", "),
         more => more,
         facts => facts,
+        links => copied.into_iter().map(|path| format::link(path).to_vec()).collect::<Vec<_>>(),
         log => &group.log,
         reproduce => &group.reproduce,
     }
