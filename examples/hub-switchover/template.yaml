@@ -26,8 +26,10 @@ spec:
       checks: [{name: transient-failures, metric: cycles, statistic: TransientFailureRate, max: 14.9%}]
     mutex: {name: hubs}
     snapshots:
-      - &hub {apiVersion: operator.open-cluster-management.io/v1, kind: MultiClusterHub, name: multiclusterhub, namespace: open-cluster-management}
-      - &platform {apiVersion: config.openshift.io/v1, kind: ClusterVersion, name: version}
+      - {cluster: primary, <<: &hub {apiVersion: operator.open-cluster-management.io/v1, kind: MultiClusterHub, name: multiclusterhub, namespace: open-cluster-management}}
+      - {cluster: primary, <<: &platform {apiVersion: config.openshift.io/v1, kind: ClusterVersion, name: version}}
+      - {cluster: secondary, <<: *hub}
+      - {cluster: secondary, <<: *platform}
     phases:
       - name: preflight
         timeout: 15m

@@ -155,7 +155,7 @@ async fn run(mut options: Options) -> Result<(), StartError> {
         }
     };
 
-    let metrics = Metrics::new(env!("CARGO_PKG_VERSION"));
+    let metrics = Metrics::new(env!("CARGO_PKG_VERSION")).with_process();
     let health = Health::new(LIVENESS_TIMEOUT);
     let mut servers = JoinSet::new();
     let listener = listen("--metrics-bind-address", options.metrics_bind_address).await?;

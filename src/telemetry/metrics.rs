@@ -362,6 +362,15 @@ impl Metrics {
         self.schedule_series.retain(known);
     }
 
+    /// Adds the usual `process_` metrics of Prometheus clients, which exist only on Linux.
+    #[must_use]
+    pub fn with_process(self) -> Self {
+        #[cfg(target_os = "linux")]
+        // The only error is that they were already added.
+        let _ = self.registry.register(Box::new(prometheus::process_collector::ProcessCollector::for_self()));
+        self
+    }
+
     /// Returns all metrics in the text format of Prometheus. Its type is [`CONTENT_TYPE`].
     pub fn render(&self) -> Result<String, prometheus::Error> {
         TextEncoder::new().encode_to_string(&self.registry.gather())

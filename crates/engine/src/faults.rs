@@ -169,7 +169,7 @@ pub(crate) struct UntestedFault {
 pub(crate) fn find_untested(plan: &Plan, status: &RunState) -> Vec<UntestedFault> {
     let mut untested = Vec::new();
     for (phase, step) in plan.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step))) {
-        let Some(injection) = step.action.injection() else { continue };
+        let Some(injection) = step.action.injection().filter(|_| !plan.is_deselected(step)) else { continue };
         // The fields of the template can be expressions.
         let is_optional = step.continue_on_failure
             || injection.get("onNoTarget").is_some_and(|it| it != "Fail" && it != "Wait")

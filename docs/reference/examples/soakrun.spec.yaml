@@ -85,7 +85,7 @@ spec:
     redact: [{secretName: database}]
   snapshots:
     - {apiVersion: apps/v1, kind: Deployment, name: shop, namespace: shop}
-    - {apiVersion: v1, kind: Pod, selector: {matchLabels: {app: shop}}}
+    - {cluster: standby, apiVersion: v1, kind: Pod, selector: {matchLabels: {app: shop}}}
   results:
     retention: {succeeded: 20, failed: 100}      # for ConfigMaps
     objectStore:                                 # instead of ConfigMaps

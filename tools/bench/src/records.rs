@@ -98,6 +98,7 @@ fn step(name: &str, kind: &str, noise: &mut Noise, outputs: usize) -> StepRecord
     StepRecord {
         name: name.into(),
         kind: Some(kind.into()),
+        deselected: false,
         state: StepState::Succeeded,
         attempts: 1,
         outcome: Some(Outcome::Succeeded),

@@ -1737,7 +1737,7 @@ spec:
                     type: string
                 type: object
               cycleTimeout:
-                description: Maximum duration of a cycle. A longer cycle fails. Defaults to 24h, plus the durations of its `load` steps.
+                description: Maximum duration of a cycle. A longer cycle fails. Defaults to 24h, plus the durations and timeouts that its phases and steps state.
                 maxLength: 32
                 nullable: true
                 type: string
@@ -6138,19 +6138,24 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               setupTimeout:
-                description: Maximum duration of the setup. Defaults to 30m, plus the durations of its `load` steps.
+                description: Maximum duration of the setup. Defaults to 30m, plus the durations and timeouts that its phases and steps state.
                 maxLength: 32
                 nullable: true
                 type: string
               snapshots:
                 description: Objects whose state is recorded at the start and the end of the run, and after each setup, cycle or cleanup that doesn't succeed.
                 items:
-                  description: Selection of objects of one kind.
+                  description: Selection of objects of one kind for snapshots.
                   properties:
                     apiVersion:
                       description: API version of the objects, such as `apps/v1`.
                       maxLength: 317
                       minLength: 1
+                      type: string
+                    cluster:
+                      description: Role or cluster of the objects. Defaults to the operator's cluster.
+                      maxLength: 40
+                      nullable: true
                       type: string
                     kind:
                       description: Kind of the objects, such as `StatefulSet`.

@@ -139,6 +139,7 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogRecord>) -> StepRec
     StepRecord {
         name: cut(name, WORD),
         kind: None,
+        deselected: false,
         state: *state,
         attempts: *attempt,
         // A failure with `continueOnFailure` has no effect on the outcome of the phase.

@@ -74,7 +74,7 @@ pub struct ObjectState {
     /// Namespace of the object. Empty for cluster-scoped objects.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub namespace: String,
-    /// Name of the object.
+    /// Name of the object, or `CLUSTER/NAME` if the selection names a cluster.
     pub name: String,
     /// UID of the object.
     pub uid: String,

@@ -162,6 +162,9 @@ pub struct StepRecord {
     pub name: String,
     /// Kind of the step, such as `pod` or `wait`. Unset if it is unknown.
     pub kind: Option<String>,
+    /// Whether the step has a `when` that reads only parameters and is false, so that it isn't part of the run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deselected: bool,
     /// Final state of the step.
     pub state: StepState,
     /// Number of step attempts. Zero if the step never started.

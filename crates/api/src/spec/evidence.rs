@@ -37,3 +37,16 @@ pub struct PodSelection {
     #[schemars(schema_with = "selector::schema")]
     pub selector: LabelSelector,
 }
+
+/// Selection of objects of one kind for snapshots.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SnapshotSelection {
+    /// Role or cluster of the objects. Defaults to the operator's cluster.
+    #[schemars(length(max = 40))]
+    pub cluster: Option<String>,
+    /// Kind and names of the objects.
+    #[serde(flatten)]
+    pub objects: super::monitor::ResourceMonitor,
+}

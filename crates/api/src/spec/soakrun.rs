@@ -13,7 +13,7 @@ use super::{
     criteria::Criteria,
     evidence::EvidenceSpec,
     load::{Load, MAX_LOADS},
-    monitor::{MAX_MONITORS, Monitor, ResourceMonitor},
+    monitor::{MAX_MONITORS, Monitor},
     notifications::Notifications,
     object_store::ObjectStore,
     phase::{Phase, Step},
@@ -225,10 +225,10 @@ pub struct SoakRunSpec {
     pub active_deadline: Option<Duration>,
     /// Delay between two cycles. Defaults to 0s.
     pub cooldown: Option<Duration>,
-    /// Maximum duration of a cycle. A longer cycle fails. Defaults to 24h, plus the durations of its `load` steps.
+    /// Maximum duration of a cycle. A longer cycle fails. Defaults to 24h, plus the durations and timeouts that its phases and steps state.
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub cycle_timeout: Option<Duration>,
-    /// Maximum duration of the setup. Defaults to 30m, plus the durations of its `load` steps.
+    /// Maximum duration of the setup. Defaults to 30m, plus the durations and timeouts that its phases and steps state.
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub setup_timeout: Option<Duration>,
     /// Maximum duration of the cleanup, and of the `finally` phases of a cycle. It doesn't count towards other limits. Defaults to 10m.
@@ -293,7 +293,7 @@ pub struct SoakRunSpec {
     /// Objects whose state is recorded at the start and the end of the run, and after each setup, cycle or cleanup that doesn't succeed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
-    pub snapshots: Vec<ResourceMonitor>,
+    pub snapshots: Vec<super::evidence::SnapshotSelection>,
     /// Pods of the system under test whose logs, events and states are recorded after a failure.
     pub evidence: Option<EvidenceSpec>,
     /// Seed for random choices. Runs with the same seed make the same choices. Defaults to a value derived from the run's UID.

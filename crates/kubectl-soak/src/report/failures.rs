@@ -233,7 +233,7 @@ pub(super) fn find_missing_faults(run: &RunRecords) -> Vec<MissingFault> {
     let mut faults: BTreeMap<(&str, &str), Option<MissingFault>> = BTreeMap::new();
     for record in run.sections() {
         for phase in &record.phases {
-            for step in phase.steps.iter().filter(|step| step.kind.as_deref() == Some("inject")) {
+            for step in phase.steps.iter().filter(|step| step.kind.as_deref() == Some("inject") && !step.deselected) {
                 let new = || {
                     Some(MissingFault { phase: phase.name.clone(), step: step.name.clone(), ..MissingFault::default() })
                 };

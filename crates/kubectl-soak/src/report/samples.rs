@@ -90,6 +90,7 @@ fn section_record(
         let step = |step: &str, kind: &str, from: f64, to: f64| StepRecord {
             name: step.into(),
             kind: Some(kind.into()),
+            deselected: false,
             state: StepState::Succeeded,
             attempts: 1,
             outcome: Some(Outcome::Succeeded),

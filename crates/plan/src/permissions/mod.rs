@@ -52,10 +52,12 @@ pub fn for_run(spec: &SoakRunSpec, plan: &Plan, scope: &Scope) -> Requirements {
     }
     for (index, snapshot) in spec.snapshots.iter().enumerate() {
         let field = format!("spec.snapshots[{index}]");
-        let mut collector = found.collector(&field, "", scope);
-        collector.necessity = Necessity::Optional("the snapshots lack these objects");
-        let verb = if snapshot.name.as_deref().is_none_or(str::is_empty) { "list" } else { "get" };
-        collector.add(&[verb], &Objects::referenced(&json!(snapshot)));
+        let verb = if snapshot.objects.name.as_deref().is_none_or(str::is_empty) { "list" } else { "get" };
+        for cluster in plan.clusters.possible_clusters_or_default(snapshot.cluster.as_deref()) {
+            let mut collector = found.collector(&field, &cluster, scope);
+            collector.necessity = Necessity::Optional("the snapshots lack these objects");
+            collector.add(&[verb], &Objects::referenced(&json!(snapshot.objects)));
+        }
     }
     add_baseline(&mut found.collector("spec.criteria.baseline", "", scope), spec);
     secrets::add(&mut found, spec, scope);

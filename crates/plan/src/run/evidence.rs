@@ -1,4 +1,4 @@
-//! Pods whose logs, events and states a run keeps.
+//! Pods whose logs, events and states a run keeps, and the objects of its snapshots.
 
 use serde_json::json;
 
@@ -8,7 +8,7 @@ use crate::{
     monitor::{MonitorPlan, Source},
 };
 use soak_api::spec::{
-    evidence::{EvidenceSpec, PodSelection},
+    evidence::{EvidenceSpec, PodSelection, SnapshotSelection},
     selector,
 };
 use soak_expr::{VariableNames, check_json};
@@ -23,9 +23,7 @@ pub(super) fn parse(
     let mut all = Vec::new();
     for (index, pods) in spec.iter().flat_map(|spec| &spec.pods).enumerate() {
         let path = format!("spec.evidence.pods[{index}]");
-        if clusters.possible_clusters_or_default(pods.cluster.as_deref()).is_empty() {
-            return Err(PlanError::new(format!("{path}.cluster"), "must be a name in spec.clusters or spec.roles"));
-        }
+        check_cluster(pods.cluster.as_deref(), clusters, &path)?;
         selector::parse(&pods.selector).map_err(|problem| PlanError::new(format!("{path}.selector"), problem))?;
         check_json(&json!(pods), &VariableNames::new(["run", "params"]))
             .map_err(|(field, error)| PlanError::expression(format!("{path}.{field}"), &error))?;
@@ -41,4 +39,16 @@ pub(super) fn parse(
         }
     }
     Ok(all)
+}
+
+pub(super) fn check_snapshots(snapshots: &[SnapshotSelection], clusters: &ClusterPlans) -> Result<(), PlanError> {
+    let mut all = snapshots.iter().enumerate();
+    all.try_for_each(|(index, it)| check_cluster(it.cluster.as_deref(), clusters, &format!("spec.snapshots[{index}]")))
+}
+
+fn check_cluster(name: Option<&str>, clusters: &ClusterPlans, path: &str) -> Result<(), PlanError> {
+    if clusters.possible_clusters_or_default(name).is_empty() {
+        return Err(PlanError::new(format!("{path}.cluster"), "must be a name in spec.clusters or spec.roles"));
+    }
+    Ok(())
 }

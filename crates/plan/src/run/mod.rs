@@ -40,7 +40,7 @@ use soak_api::{
         step::{Action, StartBehavior},
     },
 };
-use soak_expr::{Condition, VariableNames};
+use soak_expr::{Condition, Scope, VariableNames};
 
 pub use checks::{AcceptedPlan, CheckPlan, LoadFigure, MetricPlan, MetricSource};
 pub use clusters::{ClusterPlan, ClusterPlans};
@@ -159,7 +159,7 @@ impl Plan {
             injections,
             loads,
             monitors,
-            snapshots: _,
+            snapshots,
             evidence,
             seed: _,
             cleanup,
@@ -194,6 +194,7 @@ impl Plan {
         let criteria = CriteriaPlan::parse(spec, coverage, &phases, &loads, &mut monitors)?;
         notifications::check(notifications.as_ref(), &names)?;
         let evidence = evidence::parse(evidence.as_ref(), &monitors, &clusters, &names)?;
+        evidence::check_snapshots(snapshots, &clusters)?;
         let memory = tree_bytes(&serde_json::to_vec(spec).unwrap_or_default())
             + copied_bytes
             + STEP_STATUS_BYTES * steps
@@ -208,8 +209,8 @@ impl Plan {
         }
         clusters.check_monitors(&monitors)?;
         let plan = Self {
-            cycle_timeout: cycle_timeout.unwrap_or_else(|| timeouts::with_loads(DEFAULT_CYCLE_TIMEOUT, &phases)),
-            setup_timeout: setup_timeout.unwrap_or_else(|| timeouts::with_loads(DEFAULT_SETUP_TIMEOUT, &setup)),
+            cycle_timeout: cycle_timeout.unwrap_or_else(|| timeouts::of_section(DEFAULT_CYCLE_TIMEOUT, &phases)),
+            setup_timeout: setup_timeout.unwrap_or_else(|| timeouts::of_section(DEFAULT_SETUP_TIMEOUT, &setup)),
             cleanup_timeout: cleanup_timeout.unwrap_or(DEFAULT_CLEANUP_TIMEOUT),
             digest: digest(spec),
             cycles: *cycles,
@@ -244,6 +245,14 @@ impl Plan {
         timeouts::extend_defaults(&mut self.phases, self.cycle_timeout.max(self.cleanup_timeout));
         timeouts::extend_defaults(self.cleanup.as_mut_slice(), self.cleanup_timeout);
         self
+    }
+
+    /// Returns whether the parameters alone rule a step out, so that it isn't part of this run.
+    pub fn is_deselected(&self, step: &StepPlan) -> bool {
+        let mut constant = step.when.iter().filter(|when| when.references().all(|it| it.variable == "params"));
+        constant.any(|when| {
+            when.evaluate(&Scope::new().with("params", serde_json::json!(self.parameters))).is_ok_and(|is_met| !is_met)
+        })
     }
 
     /// Returns the phases of a section in order.

@@ -241,8 +241,8 @@ fn join_keys(parameters: &BTreeMap<String, String>) -> String {
 }
 
 fn parse_spec(fields: Map<String, Value>, path: &str) -> Result<SoakRunSpec, PlanError> {
-    serde_json::from_value(Value::Object(fields))
-        .map_err(|error| PlanError::new(path, format!("not a valid spec of a SoakRun: {error}")))
+    serde_path_to_error::deserialize(Value::Object(fields))
+        .map_err(|error| PlanError::new(format!("{path}.{}", error.path()), error.inner().to_string()))
 }
 
 fn spec_fields(spec: &SoakRunSpec) -> Map<String, Value> {
@@ -502,7 +502,7 @@ mod tests {
         );
         let mut template = valid_template();
         template.run_spec["cycles"] = json!("many");
-        assert!(ready(template).1.starts_with("spec.runSpec: not a valid spec of a SoakRun: "));
+        assert!(ready(template).1.starts_with("spec.runSpec.cycles: invalid type: "));
         let mut template = valid_template();
         template.parameters[1].default = Some("4".into());
         assert!(ready(template).1.starts_with("spec.parameters[1].default: `4` violates the template's rule"));

@@ -1,4 +1,4 @@
-//! Default timeouts of steps. A default must not end a step whose spec shows that it takes longer.
+//! Default timeouts of steps and sections. A default must not end a step whose spec shows that it takes longer.
 
 use serde_json::Value;
 
@@ -39,9 +39,23 @@ pub(super) fn extend_defaults(phases: &mut [PhasePlan], section: Duration) {
     }
 }
 
-/// Returns the default timeout of a section, plus the durations of its `load` steps.
-pub(super) fn with_loads<'a>(default: Duration, phases: impl IntoIterator<Item = &'a PhasePlan>) -> Duration {
-    sum(phases.into_iter().flat_map(|phase| &phase.steps).filter_map(StepPlan::load_duration).chain([default]))
+/// Returns the default timeout of a section, plus the time that its spec allows for: the timeout of each phase, or of its steps.
+pub(super) fn of_section<'a>(default: Duration, phases: impl IntoIterator<Item = &'a PhasePlan>) -> Duration {
+    let of_phase = |phase: &PhasePlan| {
+        let steps = sum(phase.steps.iter().filter_map(stated_duration));
+        phase.timeout.map_or(steps, |timeout| timeout.max(steps))
+    };
+    sum(phases.into_iter().map(of_phase).chain([default]))
+}
+
+/// Returns the time that a step can take according to its spec.
+fn stated_duration(step: &StepPlan) -> Option<Duration> {
+    match &step.action {
+        _ if !step.has_default_timeout => step.load_duration().max(Some(step.timeout)),
+        Action::Sleep(sleep) => Some(sleep.duration),
+        Action::Inject(inject) => inject.template["duration"].as_str()?.parse().ok(),
+        _ => step.load_duration(),
+    }
 }
 
 /// Returns the longest time that an injection can take, or `None` if one of its durations is an expression.

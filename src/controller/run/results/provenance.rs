@@ -25,7 +25,7 @@ use soak_api::{
     SoakRun, SoakRunSpec, limits,
     names::{GROUP, label},
     records::{CrdVersion, ObjectState, Provenance, RunRef, Snapshot, SnapshotTrigger},
-    spec::{monitor::ResourceMonitor, selector},
+    spec::{evidence::SnapshotSelection, monitor::ResourceMonitor, selector},
 };
 use soak_expr::render_json;
 use soak_limits::clock;
@@ -264,7 +264,7 @@ pub async fn take_snapshot(task_ctx: &TaskContext, trigger: SnapshotTrigger) -> 
     let mut size = 0;
     for selection in selectors {
         match selected_objects(task_ctx, selection).await {
-            Err(problem) => snapshot.problems.push(truncate(&format!("{}: {problem}", selection.kind))),
+            Err(problem) => snapshot.problems.push(truncate(&format!("{}: {problem}", selection.objects.kind))),
             Ok((states, all)) => {
                 snapshot.truncated |= !all;
                 for mut state in states {
@@ -285,7 +285,7 @@ pub async fn take_snapshot(task_ctx: &TaskContext, trigger: SnapshotTrigger) -> 
 /// Returns the states of the selected objects, and whether the list is complete.
 async fn selected_objects(
     task_ctx: &TaskContext,
-    selection: &ResourceMonitor,
+    SnapshotSelection { cluster, objects: selection }: &SnapshotSelection,
 ) -> Result<(Vec<ObjectState>, bool), String> {
     let TaskContext { ctx, plan, run, .. } = task_ctx;
     let scope = soak_engine::monitor::scope(plan, run, attempt(task_ctx));
@@ -294,21 +294,31 @@ async fn selected_objects(
     let it: ResourceMonitor = serde_json::from_value(rendered).map_err(|error| error.to_string())?;
     check_names(&it)?;
     let identity = run_identity(run);
-    let own = ctx.controller.clusters.operator_cluster();
-    let client = own.clients.client(&identity.account()).map_err(|error| error.to_string())?;
-    let kind = own.kinds.get(&client, &group_version_kind(&it.api_version, &it.kind)).await;
+    let roles = run.status.as_ref().map(|status| &status.roles);
+    let cluster_name = cluster.as_ref().map(|name| roles.and_then(|roles| roles.get(name)).unwrap_or(name));
+    let clusters = ctx.caches.get(&identity.uid).connections.clusters(&ctx.controller.clusters);
+    let cluster = clusters.get(cluster_name.map_or("", String::as_str)).map_err(|failure| failure.message)?;
+    let describe = |object: &DynamicObject| {
+        let state = object_state(selection, object);
+        ObjectState {
+            name: cluster_name.map_or_else(|| state.name.clone(), |it| format!("{it}/{}", state.name)),
+            ..state
+        }
+    };
+    let client = cluster.clients.client(&identity.account()).map_err(|error| error.to_string())?;
+    let kind = cluster.kinds.get(&client, &group_version_kind(&it.api_version, &it.kind)).await;
     let kind = kind.map_err(|failure| failure.message)?;
     let namespace = it.namespace.filter(|namespace| !namespace.is_empty()).unwrap_or(identity.namespace);
     let api = kind.api(client, &namespace);
     if let Some(name) = it.name.filter(|name| !name.is_empty()) {
         let found = api.get_opt(&name).await.map_err(|error| error.to_string())?;
-        return Ok((found.iter().map(|object| object_state(selection, object)).collect(), true));
+        return Ok((found.iter().map(describe).collect(), true));
     }
     let selector = selector::parse(&it.selector)?;
     let mut pages = Pages::new(&api, ListParams::default().labels_from(&selector), MAX_OBJECTS);
     let mut states = Vec::new();
     while let Some(page) = pages.next().await.map_err(|error| error.to_string())? {
-        states.extend(page.iter().map(|object| object_state(selection, object)));
+        states.extend(page.iter().map(describe));
     }
     Ok((states, !pages.has_more()))
 }

@@ -213,6 +213,13 @@ async fn section_record(
             let step = task_ctx.plan.step(section.section, phase, step)?;
             Some((step.action.kind().to_owned(), step.timeout))
         });
+    for phase in &mut record.phases {
+        for step in phase.steps.iter_mut().filter(|step| step.attempts == 0) {
+            let plan = &task_ctx.plan;
+            step.deselected =
+                plan.step(section.section, &phase.name, &step.name).is_some_and(|it| plan.is_deselected(it));
+        }
+    }
     record.snapshot = snapshot;
     let has_failures = failed || record.loads.iter().any(|load| load.total.figures.failures > 0);
     record.evidence = evidence::collect(task_ctx, has_failures, section.started_at, &mut record.monitors).await;

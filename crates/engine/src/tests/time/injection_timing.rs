@@ -44,6 +44,19 @@ fn parameter_selects_phase_of_injection() {
     assert_eq!(error, "spec.injections[0].phase: phase third does not exist (available: first, second)");
 }
 
+#[test]
+fn fault_that_parameters_rule_out_is_not_named_as_untested() {
+    let fault = |name: &str, when: &str| json!({"name": name, "when": when, "inject": {"template": {}}});
+    let mut spec = spec_with_steps(json!([
+        fault("other", "params.fault == 'other'"),
+        fault("late", "cycle.number > 1"),
+        pod("say")
+    ]));
+    spec["parameters"] = json!([{"name": "fault", "value": "none"}]);
+    let message = World::new(spec).run_for(HOUR).message;
+    assert_eq!(message, "1 of 1 cycles succeeded; no cycle has tested these faults: work/late");
+}
+
 /// Returns a run whose only injection has just started.
 fn start_injection() -> World {
     let mut world = World::new(json!({

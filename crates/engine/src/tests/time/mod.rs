@@ -2,5 +2,6 @@
 
 pub(crate) mod clock_skew;
 pub(crate) mod injection_timing;
+mod long_runs;
 pub(crate) mod long_steps;
 mod outages;
