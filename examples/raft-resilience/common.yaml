@@ -81,6 +81,20 @@ rules:
   - apiGroups: [""]
     resources: [pods/log]
     verbs: [get]
+  # Evidence after a failure.
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [list]
+  # Redaction of the object store's password in the results.
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [object-store]
+    verbs: [get]
+  # Queries to Prometheus.
+  - apiGroups: [""]
+    resources: [services/proxy]
+    resourceNames: ["prometheus:9090"]
+    verbs: [get]
   # Required for faults that pause or kill processes.
   - apiGroups: [""]
     resources: [pods/exec]

@@ -14,11 +14,11 @@ data:
   proxies.json: |
       [{"name": "client", "listen": "0.0.0.0:2379", "upstream": "127.0.0.1:12379", "enabled": true},
        {"name": "from-others", "listen": "0.0.0.0:2380", "upstream": "127.0.0.1:12380", "enabled": true},
-       {"name": "to-etcd5-0", "listen": "127.0.0.1:2400", "upstream": "etcd5-0.etcd5.raft-soak.svc:2380", "enabled": true},
-       {"name": "to-etcd5-1", "listen": "127.0.0.1:2401", "upstream": "etcd5-1.etcd5.raft-soak.svc:2380", "enabled": true},
-       {"name": "to-etcd5-2", "listen": "127.0.0.1:2402", "upstream": "etcd5-2.etcd5.raft-soak.svc:2380", "enabled": true},
-       {"name": "to-etcd5-3", "listen": "127.0.0.1:2403", "upstream": "etcd5-3.etcd5.raft-soak.svc:2380", "enabled": true},
-       {"name": "to-etcd5-4", "listen": "127.0.0.1:2404", "upstream": "etcd5-4.etcd5.raft-soak.svc:2380", "enabled": true}]
+       {"name": "to-etcd5-0", "listen": "127.0.0.1:2400", "upstream": "etcd5-0:2380", "enabled": true},
+       {"name": "to-etcd5-1", "listen": "127.0.0.1:2401", "upstream": "etcd5-1:2380", "enabled": true},
+       {"name": "to-etcd5-2", "listen": "127.0.0.1:2402", "upstream": "etcd5-2:2380", "enabled": true},
+       {"name": "to-etcd5-3", "listen": "127.0.0.1:2403", "upstream": "etcd5-3:2380", "enabled": true},
+       {"name": "to-etcd5-4", "listen": "127.0.0.1:2404", "upstream": "etcd5-4:2380", "enabled": true}]
 ---
 apiVersion: v1
 kind: Service
@@ -28,68 +28,52 @@ metadata:
   labels: {app.kubernetes.io/name: etcd5}
 spec:
   clusterIP: None
-  # A member needs the DNS names of the others before it is ready.
-  publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: etcd5}
   ports:
     - {name: client, port: 2379}
     - {name: peer, port: 2380}
 ---
-# API of Toxiproxy. The address of the Service does not change when the pod restarts, so the operator can always revert a fault.
+# The address of each member stays the same when its pod is replaced. So no connection waits for a deleted pod, and the operator can always
+# revert a fault.
 apiVersion: v1
 kind: Service
-metadata:
-  name: etcd5-0-toxiproxy
-  namespace: raft-soak
+metadata: {name: etcd5-0, namespace: raft-soak}
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: etcd5-0}
-  ports:
-    - {name: api, port: 8474}
+  ports: [{name: client, port: 2379}, {name: peer, port: 2380}, {name: health, port: 2381}, {name: toxiproxy, port: 8474}]
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: etcd5-1-toxiproxy
-  namespace: raft-soak
+metadata: {name: etcd5-1, namespace: raft-soak}
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: etcd5-1}
-  ports:
-    - {name: api, port: 8474}
+  ports: [{name: client, port: 2379}, {name: peer, port: 2380}, {name: health, port: 2381}, {name: toxiproxy, port: 8474}]
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: etcd5-2-toxiproxy
-  namespace: raft-soak
+metadata: {name: etcd5-2, namespace: raft-soak}
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: etcd5-2}
-  ports:
-    - {name: api, port: 8474}
+  ports: [{name: client, port: 2379}, {name: peer, port: 2380}, {name: health, port: 2381}, {name: toxiproxy, port: 8474}]
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: etcd5-3-toxiproxy
-  namespace: raft-soak
+metadata: {name: etcd5-3, namespace: raft-soak}
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: etcd5-3}
-  ports:
-    - {name: api, port: 8474}
+  ports: [{name: client, port: 2379}, {name: peer, port: 2380}, {name: health, port: 2381}, {name: toxiproxy, port: 8474}]
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: etcd5-4-toxiproxy
-  namespace: raft-soak
+metadata: {name: etcd5-4, namespace: raft-soak}
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: etcd5-4}
-  ports:
-    - {name: api, port: 8474}
+  ports: [{name: client, port: 2379}, {name: peer, port: 2380}, {name: health, port: 2381}, {name: toxiproxy, port: 8474}]
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -109,6 +93,8 @@ spec:
       labels: {app.kubernetes.io/name: etcd5}
     spec:
       automountServiceAccountToken: false
+      # etcd would read the variables for Services as its options.
+      enableServiceLinks: false
       # Gives etcd time to transfer its leadership.
       terminationGracePeriodSeconds: 10
       initContainers:
@@ -139,7 +125,7 @@ spec:
             - --name=$(POD_NAME)
             - --data-dir=/data/etcd
             - --listen-client-urls=http://127.0.0.1:12379
-            - --advertise-client-urls=http://$(POD_NAME).etcd5.raft-soak.svc:2379
+            - --advertise-client-urls=http://$(POD_NAME).raft-soak.svc:2379
             - --listen-peer-urls=http://127.0.0.1:12380
             - --initial-advertise-peer-urls=http://127.0.0.1:240$(POD_INDEX)
             - --initial-cluster=etcd5-0=http://127.0.0.1:2400,etcd5-1=http://127.0.0.1:2401,etcd5-2=http://127.0.0.1:2402,etcd5-3=http://127.0.0.1:2403,etcd5-4=http://127.0.0.1:2404

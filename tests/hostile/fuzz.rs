@@ -166,7 +166,8 @@ fn fuzz<T: std::fmt::Debug>(input: &str, strategy: &impl Strategy<Value = T>, pa
 fn examples(kind: &str) -> Vec<Value> {
     let files = [
         include_str!("../../examples/etcd-rolling-restart/soakrun.yaml"),
-        include_str!("../../examples/raft-resilience/soakrun.yaml"),
+        include_str!("../../examples/raft-resilience/template.yaml"),
+        include_str!("../../examples/raft-resilience/scenarios/performance.yaml"),
         include_str!("../../examples/raft-resilience/scenarios/split-brain.yaml"),
         include_str!("../../examples/hub-switchover/soakrun.yaml"),
         include_str!("../../examples/hub-switchover/template.yaml"),

@@ -93,7 +93,7 @@ pub struct Etcd {
 impl Etcd {
     /// Returns a client whose requests end within `timeout`.
     pub fn new(endpoints: &[String], timeout: Duration) -> Self {
-        Self::with_idle_connections(endpoints, timeout, 3)
+        Self::with_idle_connections(endpoints, timeout, 64)
     }
 
     /// Returns a client that opens a new connection for each request.
@@ -104,6 +104,7 @@ impl Etcd {
     fn with_idle_connections(endpoints: &[String], timeout: Duration, idle: usize) -> Self {
         let config = Agent::config_builder()
             .timeout_global(Some(timeout))
+            .max_idle_connections(idle)
             .max_idle_connections_per_host(idle)
             .http_status_as_error(false)
             // Ignore HTTP_PROXY, because the members are in the same cluster.

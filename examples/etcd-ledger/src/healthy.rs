@@ -23,8 +23,8 @@ pub struct Healthy {
     pub leader: usize,
 }
 
-/// Returns outputs with the names and IP addresses of the leader and two followers. With `proxy_suffix`, the outputs have
-/// the IP address of each member's proxy, too.
+/// Returns outputs with the names and IP addresses of the leader and two followers, and with the `addresses` of all members. With
+/// `proxy_suffix`, the outputs have the IP address of each member's proxy, too.
 pub fn member_outputs(etcd: &Etcd, leader: usize, proxy_suffix: Option<&str>) -> Map<String, Value> {
     let others = (0..etcd.endpoints.len()).filter(|endpoint| *endpoint != leader);
     let mut outputs = Map::new();
@@ -33,8 +33,8 @@ pub fn member_outputs(etcd: &Etcd, leader: usize, proxy_suffix: Option<&str>) ->
         let name = host.split(['.', ':']).next().unwrap_or_default();
         outputs.insert((*role).to_owned(), json!(name));
         let mut add_address = |output: &str, host: &str| {
-            if let Some(address) = host.to_socket_addrs().ok().and_then(|mut addresses| addresses.next()) {
-                outputs.insert(format!("{role}{output}"), json!(address.ip().to_string()));
+            if let Some(address) = resolve(host) {
+                outputs.insert(format!("{role}{output}"), json!(address));
             }
         };
         add_address("Address", host);
@@ -42,7 +42,13 @@ pub fn member_outputs(etcd: &Etcd, leader: usize, proxy_suffix: Option<&str>) ->
             add_address("ProxyAddress", &format!("{name}{suffix}:80"));
         }
     }
+    let addresses: Option<Vec<String>> = etcd.endpoints.iter().map(|it| resolve(host_and_port(it))).collect();
+    outputs.extend(addresses.map(|all| ("addresses".to_owned(), json!(all.join(",")))));
     outputs
+}
+
+fn resolve(host: &str) -> Option<String> {
+    Some(host.to_socket_addrs().ok()?.next()?.ip().to_string())
 }
 
 fn host_and_port(address: &str) -> &str {
@@ -125,6 +131,7 @@ mod tests {
             (&json!("127.0.0.2"), &json!("127.0.0.1"))
         );
         assert_eq!(outputs["secondFollowerAddress"], "127.0.0.3");
+        assert_eq!(outputs["addresses"], "127.0.0.1,127.0.0.2,127.0.0.3");
         let unresolvable = Etcd::new(&["etcd-1.no-such-host.invalid".to_owned()], Duration::from_secs(1));
         assert_eq!(
             member_outputs(&unresolvable, 0, Some(".invalid")),

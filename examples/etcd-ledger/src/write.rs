@@ -61,6 +61,8 @@ pub struct Statistics {
     unknown: u64,
     longest_gap: Duration,
     latencies: Latencies,
+    /// Time from the start to the end of all writes.
+    duration: Duration,
     /// Time of the last acknowledgement, or the start.
     last_acknowledged: Option<Instant>,
     last_error: Option<String>,
@@ -102,6 +104,11 @@ impl Statistics {
             "writesUnknown": self.unknown,
             "longestGapMilliseconds": u64::try_from(self.longest_gap.as_millis()).unwrap_or(u64::MAX),
         });
+        if !self.duration.is_zero() {
+            #[expect(clippy::cast_precision_loss, reason = "a count of writes")]
+            let rate = self.acknowledged as f64 / self.duration.as_secs_f64();
+            outputs["writesPerSecond"] = rate.round().into();
+        }
         for (name, fraction) in [("p50Milliseconds", 0.5), ("p99Milliseconds", 0.99)] {
             if let Some(latency) = self.latencies.percentile_milliseconds(fraction) {
                 outputs[name] = latency.into();
@@ -257,7 +264,8 @@ fn write_ledger(
     writer: &str,
     events: &Receiver<Event>,
 ) -> std::io::Result<Statistics> {
-    let mut statistics = Statistics { last_acknowledged: Some(Instant::now()), ..Statistics::default() };
+    let start = Instant::now();
+    let mut statistics = Statistics { last_acknowledged: Some(start), ..Statistics::default() };
     let mut open = true;
     while open {
         let Ok(first) = events.recv() else { break };
@@ -275,6 +283,7 @@ fn write_ledger(
         }
     }
     statistics.update_gap(Instant::now());
+    statistics.duration = start.elapsed();
     Ok(statistics)
 }
 

@@ -6,60 +6,9 @@ metadata:
   namespace: raft-soak
 spec:
   serviceAccountName: raft-soak
-  cycles: 1
-  cycleTimeout: 12m
+  templateRef: {name: raft}
   parameters:
-    - {name: endpoints, value: "etcd3-0.etcd3.raft-soak.svc:2379,etcd3-1.etcd3.raft-soak.svc:2379,etcd3-2.etcd3.raft-soak.svc:2379"}
-    - {name: ledger, value: /ledger/etcd3.jsonl}
-  phases:
-    - name: prepare
-      timeout: 5m
-      steps:
-        # The outputs are the names of the leader and two followers, and the addresses of their proxies.
-        - name: members
-          pod: &members
-            image: localhost/etcd-ledger:1
-            args: [healthy, --endpoints, "${params.endpoints}", "--proxy-suffix=-toxiproxy", --timeout, 160s]
-            template: &with-ledger
-              spec:
-                automountServiceAccountToken: false
-                containers:
-                  - name: step
-                    imagePullPolicy: Never
-                    volumeMounts: [{name: ledger, mountPath: /ledger}]
-                volumes:
-                  - {name: ledger, persistentVolumeClaim: {claimName: ledger}}
-    - name: fault
-      timeout: 5m
-      steps:
-        - name: load
-          background: true
-          pod:
-            image: localhost/etcd-ledger:1
-            args: [write, --endpoints, "${params.endpoints}", --ledger, "${params.ledger}", --cycle, "${cycle.number}", --until-terminated, --rate, 25/s]
-            template: *with-ledger
-        - name: observe
-          background: true
-          pod:
-            image: localhost/etcd-ledger:1
-            args: [observe, --endpoints, "${params.endpoints}", --request-timeout, 1s, --max-reelection, 10s, --min-leader-changes, "1"]
-            template: *with-ledger
-        - name: restart-members
-          patch:
-            objectRef: {apiVersion: apps/v1, kind: StatefulSet, name: etcd3}
-            patch:
-              spec: {template: {metadata: {annotations: {soak.dev/restarted-by: "${run.uid}-${run.attempt}-${cycle.number}"}}}}
-        - name: rolled-out
-          wait:
-            objectRef: {apiVersion: apps/v1, kind: StatefulSet, name: etcd3}
-            successCondition: ready(object)
-    - name: verify
-      timeout: 5m
-      steps:
-        - name: members-healthy-again
-          pod: *members
-        - name: nothing-lost
-          pod:
-            image: localhost/etcd-ledger:1
-            args: [verify, --endpoints, "${params.endpoints}", --ledger, "${params.ledger}", --compare-members]
-            template: *with-ledger
+    - {name: fault, value: restart-members}
+  criteria:
+    checks:
+      - {name: new-leader, metric: steps.observe.outputs.leaderChanges, statistic: Min, min: 1}

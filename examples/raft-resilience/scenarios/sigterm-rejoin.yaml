@@ -6,64 +6,6 @@ metadata:
   namespace: raft-soak
 spec:
   serviceAccountName: raft-soak
-  cycles: 1
-  cycleTimeout: 12m
+  templateRef: {name: raft}
   parameters:
-    - {name: endpoints, value: "etcd3-0.etcd3.raft-soak.svc:2379,etcd3-1.etcd3.raft-soak.svc:2379,etcd3-2.etcd3.raft-soak.svc:2379"}
-    - {name: ledger, value: /ledger/etcd3.jsonl}
-  phases:
-    - name: prepare
-      timeout: 5m
-      steps:
-        # The outputs are the names of the leader and two followers, and the addresses of their proxies.
-        - name: members
-          pod: &members
-            image: localhost/etcd-ledger:1
-            args: [healthy, --endpoints, "${params.endpoints}", "--proxy-suffix=-toxiproxy", --timeout, 160s]
-            template: &with-ledger
-              spec:
-                automountServiceAccountToken: false
-                containers:
-                  - name: step
-                    imagePullPolicy: Never
-                    volumeMounts: [{name: ledger, mountPath: /ledger}]
-                volumes:
-                  - {name: ledger, persistentVolumeClaim: {claimName: ledger}}
-    - name: fault
-      timeout: 4m
-      steps:
-        - name: load
-          background: true
-          pod:
-            image: localhost/etcd-ledger:1
-            args: [write, --endpoints, "${params.endpoints}", --ledger, "${params.ledger}", --cycle, "${cycle.number}", --until-terminated, --rate, 25/s]
-            template: *with-ledger
-        - name: observe
-          background: true
-          pod:
-            image: localhost/etcd-ledger:1
-            args: [observe, --endpoints, "${params.endpoints}", --request-timeout, 1s, --max-reelection, 10s]
-            template: *with-ledger
-        - name: wait-before-fault
-          sleep: {duration: 2s}
-        - name: terminate-follower
-          inject:
-            template:
-                target: {name: "${steps.members.outputs.follower}"}
-                podKill: {gracePeriod: 10s}
-                recovery:
-                  objectRef: {apiVersion: v1, kind: Pod, name: "${steps.members.outputs.follower}"}
-                  successCondition: ready(object)
-                  timeout: 2m
-        - name: wait-after-fault
-          sleep: {duration: 3s}
-    - name: verify
-      timeout: 5m
-      steps:
-        - name: members-healthy-again
-          pod: *members
-        - name: nothing-lost
-          pod:
-            image: localhost/etcd-ledger:1
-            args: [verify, --endpoints, "${params.endpoints}", --ledger, "${params.ledger}", --compare-members]
-            template: *with-ledger
+    - {name: fault, value: terminate-follower}

@@ -16,11 +16,11 @@ use crate::{
     examples::{first_soak, manifests},
     images::operator_image,
     kubectl::Kubectl,
-    operator, tools, workspace,
+    long_run, operator, tools, workspace,
 };
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 15] = [
+const BENCHMARKS: [&str; 16] = [
     BUILD,
     ANALYSIS,
     VERDICTS,
@@ -28,6 +28,7 @@ const BENCHMARKS: [&str; 15] = [
     LOAD,
     manifests::NAME,
     first_soak::NAME,
+    long_run::NAME,
     NEIGHBOR,
     "start",
     "step-latency",
@@ -44,7 +45,7 @@ const LOAD: &str = "load";
 const BUILD: &str = "build";
 const NEIGHBOR: &str = "neighbor";
 /// Benchmarks that use the development build.
-const WITHOUT_RELEASE: [&str; 4] = [BUILD, manifests::NAME, first_soak::NAME, NEIGHBOR];
+const WITHOUT_RELEASE: [&str; 5] = [BUILD, manifests::NAME, first_soak::NAME, long_run::NAME, NEIGHBOR];
 
 /// Returns whether a benchmark needs a cluster.
 fn needs_cluster(name: &str) -> bool {
@@ -54,7 +55,7 @@ fn needs_cluster(name: &str) -> bool {
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: build, analysis, verdicts, report, load, manifests, first-soak, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: build, analysis, verdicts, report, load, manifests, first-soak, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
     /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
     #[arg(long, default_value = "bench")]
@@ -65,7 +66,7 @@ pub struct Options {
     /// Number of active runs in `scale` and `recovery`. Defaults to 10,000.
     #[arg(long)]
     runs: Option<usize>,
-    /// Number of cycles in `growth` and `analysis`. Defaults to 10,000.
+    /// Number of cycles in `growth`, `long-run` and `analysis`. Defaults to 10,000.
     #[arg(long)]
     cycles: Option<u64>,
     /// Manifest in `manifests`, such as `restarts`. Defaults to all.
@@ -76,7 +77,7 @@ pub struct Options {
 impl Options {
     /// Returns whether the results don't depend on the version of Kubernetes, so that it need not be built.
     pub fn accepts_any_kubernetes(&self) -> bool {
-        self.name.as_deref() == Some(first_soak::NAME)
+        matches!(self.name.as_deref(), Some(first_soak::NAME | long_run::NAME))
     }
 }
 
@@ -146,6 +147,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             return last_line(command);
         }
         (first_soak::NAME, Some(cluster)) => return first_soak::run(cluster),
+        (long_run::NAME, Some(cluster)) => return long_run::run(cluster, options.cycles.unwrap_or(10_000)),
         (manifests::NAME, Some(cluster)) => return manifests::run(cluster, options.manifest.as_deref()),
         _ => {}
     }

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-use crate::{cluster, examples::example, existing_cluster::ExistingCluster, tools, workspace};
+use crate::{cluster, examples::etcd_restart, existing_cluster::ExistingCluster, tools, workspace};
 
 /// Name of the cluster, which continues to run after the demo.
 const CLUSTER: &str = "demo";
@@ -34,7 +34,7 @@ pub fn run(options: Options) -> Result<()> {
         eprintln!("1. Connecting to the cluster of context {context}.");
         let cluster = ExistingCluster::connect(&context, options.load_command, &directory)?;
         eprintln!("{RUN}");
-        let results = example::run_etcd_on(&cluster, &log)?;
+        let results = etcd_restart::run_on(&cluster, &log)?;
         if let Some(failure) = results.failure {
             bail!("{failure}");
         }
@@ -51,7 +51,7 @@ pub fn run(options: Options) -> Result<()> {
             cluster::up(&cluster::Options::named(CLUSTER))
         })?;
         eprintln!("{RUN}");
-        let results = example::run(example::find("etcd-rolling-restart")?, &cluster, &log, None)?;
+        let results = etcd_restart::run(&cluster, &log)?;
         (results, cluster.kubeconfig, format!("cargo xtask cluster down --name {CLUSTER}"))
     };
     eprintln!("3. Creating the report from the records in the cluster.");

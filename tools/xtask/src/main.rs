@@ -9,14 +9,16 @@ mod existing_cluster;
 mod generate;
 mod images;
 mod kubectl;
+mod long_run;
 mod operator;
+mod plugin;
 mod reference;
 mod tools;
 mod workspace;
 
 use std::{path::PathBuf, process::ExitCode};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::{Parser, Subcommand};
 
 /// Run development tasks: local clusters, demo, tests, benchmarks and generated files.
@@ -59,6 +61,8 @@ enum Command {
         #[arg(long)]
         resume: bool,
     },
+    /// Repeat the four large examples on one operator, kill it at random, and judge its resource usage. The last line is JSON.
+    Soak(examples::soak::Options),
     /// Test all parsers of untrusted input with modified copies of valid input.
     Fuzz {
         /// Time for each parser in seconds.
@@ -152,6 +156,7 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
         command,
         Command::Demo(_)
             | Command::Example { .. }
+            | Command::Soak(_)
             | Command::Tool { .. }
             | Command::Test(checks::suite::Options { all: false, .. })
     ) || matches!(&command, Command::Bench(options) if options.accepts_any_kubernetes())
@@ -173,14 +178,18 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
         Command::Example { name, cluster, scenario, fast, .. } if name == examples::web_service::NAME => {
             examples::web_service::run(&cluster::up(&cluster::Options::named(&cluster))?, scenario.as_deref(), fast)
         }
+        Command::Example { name, cluster, scenario, .. } if name == examples::raft::NAME => {
+            examples::raft::run(&cluster::up(&cluster::Options::named(&cluster))?, scenario.as_deref())
+        }
         Command::Example { name, cluster, scenario, .. } => {
-            let example = examples::example::find(&name)?;
-            let cluster = cluster::up(&cluster::Options::named(&cluster))?;
+            let names = examples::NAMES.join(", ");
+            ensure!(name == examples::etcd_restart::NAME, "example {name} does not exist; must be one of {names}");
+            ensure!(scenario.is_none(), "--scenario: this example has no scenarios");
             let log = workspace::target().join("examples").join(format!("{name}.log"));
-            let figures = examples::example::run(example, &cluster, &log, scenario.as_deref())?;
-            println!("{figures}");
+            println!("{}", examples::etcd_restart::run(&cluster::up(&cluster::Options::named(&cluster))?, &log)?);
             Ok(())
         }
+        Command::Soak(options) => examples::soak::run(&options),
         Command::Faults(options) => checks::faults::run(&options),
         Command::Bench(options) => bench::run(&options),
         Command::Generate { check } => generate::generate(check),

@@ -40,7 +40,7 @@ impl Operator {
         }
         let output = File::create(log).with_context(|| format!("failed to create {}", log.display()))?;
         let child = Command::new(binary)
-            .args(["--metrics-bind-address", "127.0.0.1:0"])
+            .env("SOAK_METRICS_BIND_ADDRESS", "127.0.0.1:0")
             .args(options)
             .env("KUBECONFIG", kubectl.kubeconfig())
             .stdin(Stdio::null())
@@ -51,6 +51,11 @@ impl Operator {
         let mut operator = Self { child, log: log.to_owned() };
         operator.wait_until_started()?;
         Ok(operator)
+    }
+
+    /// Returns the ID of the process.
+    pub fn id(&self) -> u32 {
+        self.child.id()
     }
 
     /// Sends SIGTERM, and waits until the operator exits.

@@ -39,6 +39,7 @@ const TOOLS: &[Tool] = &[
     tool("kubectl", "kubernetes", "k8s.io/kubernetes/cmd/kubectl"),
     tool("etcd", "etcd", "go.etcd.io/etcd/server/v3"),
     tool("etcdctl", "etcdctl", "go.etcd.io/etcd/etcdctl/v3"),
+    tool("etcdutl", "etcdutl", "go.etcd.io/etcd/etcdutl/v3"),
     tool("containerd", "containerd", "github.com/containerd/containerd/v2/cmd/containerd"),
     tool("containerd-shim-runc-v2", "containerd", "github.com/containerd/containerd/v2/cmd/containerd-shim-runc-v2"),
     tool("ctr", "containerd", "github.com/containerd/containerd/v2/cmd/ctr"),

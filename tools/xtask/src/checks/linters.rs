@@ -1,4 +1,4 @@
-//! Lints of Python, Go and JavaScript files: ruff, mypy, go vet and Biome.
+//! Lints of Python, Go and JavaScript files: ruff, mypy, go vet and Biome. Also runs the tests of Go programs.
 
 use std::{collections::BTreeSet, path::Path};
 
@@ -36,7 +36,10 @@ pub fn run() -> Result<()> {
     }
     let packages: BTreeSet<&Path> = select(paths(), "go").into_iter().filter_map(|it| Path::new(it).parent()).collect();
     packages.into_iter().try_for_each(|package| {
-        workspace::run("go", &["-C", &workspace::root().join(package).to_string_lossy(), "vet", "."], &[])
+        let directory = workspace::root().join(package);
+        ["vet", "test"]
+            .into_iter()
+            .try_for_each(|it| workspace::run("go", &["-C", &directory.to_string_lossy(), it, "."], &[]))
     })
 }
 

@@ -16,7 +16,7 @@ use crate::{
     bench,
     checks::{audit, faults, linters, text},
     cluster::{self, Running},
-    examples::{ci_soak, example, hub_switchover, web_service},
+    examples::{ci_soak, hub_switchover, raft, web_service},
     generate,
     images::{
         image::{self, ImageSpec},
@@ -126,6 +126,8 @@ fn all(options: &Options) -> Result<()> {
     if options.all {
         part("workflows and dependencies", audit::workflows_and_dependencies)?;
         part("coverage", audit::coverage)?;
+        let long_runs = ["test", "--workspace", "--lib", "--", "--ignored", "long_runs::"];
+        part("simulated run of 30 days", || workspace::run("cargo", &long_runs, &[]))?;
     }
     manifests(None)?;
     part("accuracy of loads", bench::check_load_accuracy)?;
@@ -150,13 +152,7 @@ fn all(options: &Options) -> Result<()> {
         });
         hub_switchover::HUBS.into_iter().try_for_each(|hub| remove(hub, options))?;
         switchover?;
-        with_cluster(RAFT_CLUSTER, options, |cluster| {
-            part("Raft resilience", || {
-                let log = workspace::target().join("examples").join("raft-resilience.log");
-                println!("{}", example::run(example::find("raft-resilience")?, cluster, &log, None)?);
-                Ok(())
-            })
-        })?;
+        with_cluster(RAFT_CLUSTER, options, |cluster| part("Raft resilience", || raft::run(cluster, None)))?;
         with_cluster(WEB_SERVICE_CLUSTER, options, |cluster| {
             part("web service", || web_service::run(cluster, None, true))
         })?;

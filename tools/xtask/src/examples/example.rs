@@ -1,71 +1,34 @@
-//! `cargo xtask example`: installs an example, executes its runs, and prints their results.
+//! Parts that the commands of the examples share: starting and following runs, and reading their records.
 
 use std::{
     fs,
-    path::{Path, PathBuf},
+    path::PathBuf,
     thread,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, Result, bail};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::{
     cluster::Running,
-    examples::{ci_soak, hub_switchover, raft, web_service},
-    existing_cluster::ExistingCluster,
-    images::{
-        image::{self, ImageSpec},
-        operator_image,
-    },
+    images::image::{self, ImageSpec},
     kubectl::Kubectl,
-    operator::Operator,
     workspace,
 };
 
-/// Example with one or more runs.
-pub struct Example {
-    /// Name of the example and of its directory below `examples/`.
-    pub name: &'static str,
-    namespace: &'static str,
-    /// Returns the manifests of all runs, or of one scenario. The paths are relative to the example's directory.
-    runs: fn(Option<&str>) -> Result<Vec<String>>,
-    /// Creates what the operator needs, and returns its command-line options.
-    options: fn(&Running, &Kubectl) -> Result<Vec<String>>,
-    /// Installs the example.
-    prepare: fn(&Running, &Kubectl) -> Result<()>,
-    /// Collects the results of the finished runs.
-    results: fn(&Kubectl, &[FinishedRun]) -> Result<ExampleResults>,
+/// Installed example with a run of a few minutes, which can be repeated.
+pub struct ShortForm {
+    /// Manifest of the run.
+    pub run: Value,
+    /// Returns the number of faults that remain on the system, without the help of the operator.
+    pub count_faults: Box<dyn Fn() -> Result<usize>>,
 }
 
-/// All examples that run on a single cluster.
-pub const EXAMPLES: &[Example] = &[
-    Example {
-        name: "etcd-rolling-restart",
-        namespace: "etcd-soak",
-        runs: single_run,
-        options: |cluster, _| {
-            cluster.load_image(&operator_image::for_tests()?).map(|()| vec![operator_image::option()])
-        },
-        prepare: prepare_etcd,
-        results: etcd_results,
-    },
-    Example {
-        name: "raft-resilience",
-        namespace: raft::NAMESPACE,
-        runs: raft::runs,
-        options: raft::allow_helpers,
-        prepare: raft::prepare,
-        results: raft::results,
-    },
-];
-
-/// Results of an example.
-pub struct ExampleResults {
-    /// Last line of the output.
-    pub summary: Value,
-    /// Reason why the example failed.
-    pub failure: Option<String>,
+impl ShortForm {
+    pub fn new(run: Value, count_faults: impl Fn() -> Result<usize> + 'static) -> Self {
+        Self { run, count_faults: Box::new(count_faults) }
+    }
 }
 
 /// Finished run.
@@ -76,15 +39,9 @@ pub struct FinishedRun {
     pub status: Value,
     /// Records of all cycles.
     pub records: Vec<Value>,
-    seconds: f64,
 }
 
 impl FinishedRun {
-    /// Returns whether the run succeeded.
-    pub fn succeeded(&self) -> bool {
-        self.status["phase"] == "Succeeded"
-    }
-
     /// Returns the records of all steps.
     pub fn steps(&self) -> impl Iterator<Item = &Value> {
         steps(&self.records)
@@ -104,75 +61,27 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Directory for volumes in the manifests. It is replaced with the directory of the cluster.
 const VOLUMES: &str = "/var/lib/soak-examples";
 
-/// Returns the example with this name.
-pub fn find(name: &str) -> Result<&'static Example> {
-    EXAMPLES.iter().find(|example| example.name == name).with_context(|| {
-        let names: Vec<&str> = EXAMPLES
-            .iter()
-            .map(|example| example.name)
-            .chain([ci_soak::NAME, hub_switchover::NAME, web_service::NAME])
-            .collect();
-        format!("example {name} does not exist; must be one of {}", names.join(", "))
-    })
+/// Returns a manifest of the checkout.
+pub fn manifest(path: &str) -> Result<Value> {
+    let parse = |text: &str| {
+        let mut manifest: serde_yaml_ng::Value = serde_yaml_ng::from_str(text)?;
+        manifest.apply_merge()?;
+        anyhow::Ok(serde_json::to_value(manifest)?)
+    };
+    parse(&workspace::read(path)?).with_context(|| format!("failed to parse {path}"))
 }
 
-/// Executes an example, or one of its scenarios, and returns the results from its records.
-///
-/// # Errors
-///
-/// Returns an error if a run fails or does not finish in time.
-pub fn run(example: &Example, cluster: &Running, log: &Path, scenario: Option<&str>) -> Result<Value> {
-    let runs = (example.runs)(scenario)?;
-    let kubectl = Kubectl::new(&cluster.kubectl, &cluster.kubeconfig);
-    let options = (example.options)(cluster, &kubectl)?;
-    let operator = Operator::start(&kubectl, log, &options)?;
-    let result = execute(example, &runs, cluster, &kubectl);
-    // Stop the operator even after a failure, and report errors of both.
-    let stopped = operator.stop();
-    let results = result?;
-    stopped?;
-    Ok(results)
+/// Returns the namespace and the name of a run.
+pub fn identify(run: &Value) -> (&str, &str) {
+    (text(&run["metadata"], "namespace"), text(&run["metadata"], "name"))
 }
 
-fn execute(example: &Example, runs: &[String], cluster: &Running, kubectl: &Kubectl) -> Result<Value> {
-    (example.prepare)(cluster, kubectl)?;
-    let mut finished = Vec::new();
-    for path in runs {
-        finished.push(execute_run(kubectl, example.namespace, &format!("examples/{}/{path}", example.name))?);
-    }
-    let ExampleResults { summary, failure } = (example.results)(kubectl, &finished)?;
-    if let Some(failure) = failure {
-        println!("{summary}");
-        bail!("{failure}");
-    }
-    Ok(summary)
-}
-
-fn execute_run(kubectl: &Kubectl, namespace: &str, path: &str) -> Result<FinishedRun> {
-    let manifest = workspace::read(path)?;
-    let name = find_name(&manifest).with_context(|| format!("{path} has no metadata.name"))?;
-    kubectl.run(&[
-        "delete",
-        "soakruns.soak.dev",
-        &name,
-        "-n",
-        namespace,
-        "--ignore-not-found",
-        "--wait",
-        "--timeout=120s",
-    ])?;
+/// Creates a run in place of an earlier one with its name.
+pub fn start(kubectl: &Kubectl, run: &Value) -> Result<()> {
+    let (namespace, name) = identify(run);
+    kubectl.run(&["delete", "soakruns.soak.dev", name, "-n", namespace, "--ignore-not-found", "--timeout=180s"])?;
     eprintln!("{name}");
-    let start = Instant::now();
-    kubectl.apply(&manifest)?;
-    let status = follow(kubectl, namespace, &name, LIMIT)?;
-    let records = records(kubectl, namespace, &name, "cycle", &status)?;
-    Ok(FinishedRun { name, status, records, seconds: start.elapsed().as_secs_f64() })
-}
-
-/// Returns the name in the metadata of a manifest, which must be on a separate line.
-fn find_name(manifest: &str) -> Option<String> {
-    let mut lines = manifest.lines().skip_while(|line| line.trim_end() != "metadata:");
-    lines.find_map(|line| line.strip_prefix("  name: ")).map(|name| name.trim().to_owned())
+    kubectl.apply(&run.to_string())
 }
 
 /// Prints the progress of a run to stderr until it finishes, and returns its final status.
@@ -231,76 +140,8 @@ pub fn records(kubectl: &Kubectl, namespace: &str, name: &str, kind: &str, statu
     maps["items"].as_array().into_iter().flatten().map(read).collect()
 }
 
-fn single_run(scenario: Option<&str>) -> Result<Vec<String>> {
-    if let Some(scenario) = scenario {
-        bail!("scenario {scenario} does not exist; this example has no scenarios");
-    }
-    Ok(vec!["soakrun.yaml".into()])
-}
-
-fn etcd_results(_: &Kubectl, finished: &[FinishedRun]) -> Result<ExampleResults> {
-    let run = finished.first().context("the example has no run")?;
-    let sum = |output: &str| run.output_values(output).sum::<f64>();
-    let lost = sum("lostWrites");
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "counts of writes")]
-    let summary = json!({
-        "verdict": run.status["phase"],
-        "cycles": run.status.pointer("/cycles/completed"),
-        "cyclesPassed": run.records.iter().filter(|record| record["outcome"] == "Succeeded").count(),
-        "lostWrites": lost as u64,
-        "keysVerified": sum("keysVerified") as u64,
-        "requests": run.status["loads"][0]["requests"],
-        "failedRequests": run.status["loads"][0]["failures"],
-        "seconds": (run.seconds * 10.0).round() / 10.0,
-        "records": run.records.len(),
-    });
-    let failure = (!run.succeeded() || lost > 0.0)
-        .then(|| format!("the run finished as {}: {}", text(&run.status, "phase"), text(&run.status, "message")));
-    Ok(ExampleResults { summary, failure })
-}
-
-fn prepare_etcd(cluster: &Running, kubectl: &Kubectl) -> Result<()> {
-    load_ledger(cluster)?;
-    apply_with_volumes(cluster, kubectl, "etcd-soak", &["examples/etcd-rolling-restart/etcd.yaml"])?;
-    wait_for_etcd(kubectl)
-}
-
-/// Executes `etcd-rolling-restart` on a cluster of the user, with an operator that watches only the namespace of the example.
-pub fn run_etcd_on(cluster: &ExistingCluster, log: &Path) -> Result<ExampleResults> {
-    let kubectl = &cluster.kubectl;
-    if kubectl.run(&["get", "nodes", "-o", "name"])?.lines().count() != 1 {
-        bail!("the cluster must have exactly one node, because the pods of the demo share directories of the node");
-    }
-    let selector = "--selector=app.kubernetes.io/part-of=soak-operator";
-    if !kubectl.run(&["get", "deployments", "--all-namespaces", selector, "-o", "name"])?.is_empty() {
-        bail!(
-            "the operator must not be installed in the cluster, because the demo replaces the CRDs and starts another one"
-        );
-    }
-    let etcd = ImageSpec::new("localhost/etcd:demo").file(&crate::tools::path("etcd")?, "bin/etcd", 0o755);
-    cluster.load_image(&image::build(&etcd)?)?;
-    cluster.load_image(&ledger_image()?)?;
-    cluster.load_image(&operator_image::for_tests()?)?;
-    kubectl.apply(&workspace::read("examples/etcd-rolling-restart/etcd.yaml")?.replace("/etcd:1", "/etcd:demo"))?;
-    wait_for_etcd(kubectl)?;
-    let operator = Operator::start(kubectl, log, &["--watch-namespace=etcd-soak".into(), operator_image::option()])?;
-    let run = execute_run(kubectl, "etcd-soak", "examples/etcd-rolling-restart/soakrun.yaml")?;
-    operator.stop()?;
-    etcd_results(kubectl, &[run])
-}
-
-fn wait_for_etcd(kubectl: &Kubectl) -> Result<()> {
-    eprintln!("waiting for the etcd cluster");
-    kubectl.run(&["rollout", "status", "statefulset/etcd", "-n", "etcd-soak", "--timeout=180s"])?;
-    Ok(())
-}
-
-/// Builds the image of `etcd-ledger` and loads it into the cluster.
-pub fn load_ledger(cluster: &Running) -> Result<()> {
-    cluster.load_image(&ledger_image()?)
-}
-
-fn ledger_image() -> Result<PathBuf> {
+/// Builds the image of `etcd-ledger`.
+pub fn ledger_image() -> Result<PathBuf> {
     image::build(
         &ImageSpec::new("localhost/etcd-ledger:1")
             .program(&workspace::binary("etcd-ledger")?, "bin/etcd-ledger")?

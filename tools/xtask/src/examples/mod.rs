@@ -1,9 +1,14 @@
 //! Commands that run the examples and check their results.
 
 pub(crate) mod ci_soak;
+pub(crate) mod etcd_restart;
 pub(crate) mod example;
 pub(crate) mod first_soak;
 pub(crate) mod hub_switchover;
 pub(crate) mod manifests;
 pub(crate) mod raft;
+pub(crate) mod soak;
 pub(crate) mod web_service;
+
+/// Names that `cargo xtask example` accepts.
+pub const NAMES: [&str; 5] = [etcd_restart::NAME, raft::NAME, ci_soak::NAME, hub_switchover::NAME, web_service::NAME];

@@ -4,4 +4,5 @@ pub(crate) mod image;
 pub(crate) mod load_images;
 pub(crate) mod operator_image;
 pub(crate) mod python;
+pub(crate) mod servers;
 pub(crate) mod toxiproxy;

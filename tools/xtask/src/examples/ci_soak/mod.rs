@@ -5,23 +5,23 @@ mod scenarios;
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::Command,
     thread,
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use crate::{
     cluster::Running,
-    examples::example::{self, text},
+    examples::example::{self, ShortForm, text},
     images::{
         image::{self, ImageSpec},
         operator_image, python,
     },
     kubectl::Kubectl,
     operator::{self, Operator},
+    plugin::Plugin,
     workspace,
 };
 use scenarios::Scenario;
@@ -38,7 +38,7 @@ const END_LIMIT: Duration = Duration::from_mins(2);
 struct Session {
     kubectl: Kubectl,
     operator: PathBuf,
-    plugin: PathBuf,
+    plugin: Plugin,
     /// Directory with the object store, and with the report and the operator's logs of each scenario.
     output: PathBuf,
     /// Directory of the volume that the pods share.
@@ -104,13 +104,21 @@ pub fn run(cluster: &Running, scenario: Option<&str>, hours: Option<f64>) -> Res
     Ok(())
 }
 
+/// Installs the example, and returns its scenario without a defect, which injects no faults.
+pub fn short_form(cluster: &Running) -> Result<ShortForm> {
+    Session::install(cluster)?;
+    Ok(ShortForm::new(manifest("good", None)?, || Ok(0)))
+}
+
 impl Session {
     fn install(cluster: &Running) -> Result<Self> {
+        let kubectl = Kubectl::new(&cluster.kubectl, &cluster.kubeconfig);
+        let output = workspace::target().join("examples").join(NAME);
         let session = Self {
-            kubectl: Kubectl::new(&cluster.kubectl, &cluster.kubeconfig),
             operator: workspace::binary("soak-operator")?,
-            plugin: workspace::binary("kubectl-soak")?,
-            output: workspace::target().join("examples").join(NAME),
+            plugin: Plugin::build(&kubectl, &output.join("store"))?,
+            kubectl,
+            output,
             volume: cluster.volumes().join(NAME).join("workspace"),
         };
         fs::create_dir_all(session.store())?;
@@ -178,7 +186,7 @@ impl Session {
         let files = image::files(&directory)?;
         let cycles = files.iter().filter(|path| path.starts_with(directory.join("cycles")));
         let report = self.output.join(name);
-        self.plugin(&["report", name, "--namespace", NAME, "--output", &report.to_string_lossy()])?;
+        self.plugin.report(NAME, name, &report)?;
         Ok(Run {
             status,
             cycles: cycles.map(|path| read_json(path)).collect::<Result<_>>()?,
@@ -211,7 +219,7 @@ impl Session {
         let command = message.split_once("Reproduce: kubectl soak ").and_then(|(_, rest)| rest.split_once(" | "));
         let (arguments, _) = command.context("the chat message has no command")?;
         let manifest = self.output.join("reproduce.yaml");
-        fs::write(&manifest, self.plugin(&arguments.split(' ').collect::<Vec<_>>())?)?;
+        fs::write(&manifest, self.plugin.run(&arguments.split(' ').collect::<Vec<_>>())?)?;
         let name =
             self.kubectl(&["create", "-f", &manifest.to_string_lossy(), "--output=jsonpath={.metadata.name}"])?;
         let status = example::follow(&self.kubectl, NAME, &name, example::LIMIT)?;
@@ -225,19 +233,6 @@ impl Session {
 
     fn kubectl(&self, arguments: &[&str]) -> Result<String> {
         self.kubectl.run(&[arguments, &["--namespace", NAME]].concat())
-    }
-
-    fn plugin(&self, arguments: &[&str]) -> Result<Vec<u8>> {
-        let output = Command::new(&self.plugin)
-            .args(arguments)
-            .env("KUBECONFIG", self.kubectl.kubeconfig())
-            .env("SOAK_RESULTS_VOLUME_PATH", self.store())
-            .output()
-            .context("failed to start kubectl-soak")?;
-        if !output.status.success() {
-            bail!("kubectl soak {}: {}", arguments.join(" "), String::from_utf8_lossy(&output.stderr).trim());
-        }
-        Ok(output.stdout)
     }
 }
 

@@ -9,8 +9,8 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    cluster::{self, Mode},
-    examples::example::{self, text},
+    cluster::{self, Mode, Running},
+    examples::example::{self, ShortForm, text},
     kubectl::Kubectl,
     operator::Operator,
     workspace,
@@ -21,6 +21,8 @@ pub const NAME: &str = "hub-switchover";
 const NAMESPACE: &str = "hub-soak";
 /// Names of the hubs. The operator connects to the first hub, which is also the first primary.
 pub const HUBS: [&str; 2] = ["hub-a", "hub-b"];
+/// Option that the operator needs, because both API servers listen on the loopback interface.
+pub const ALLOW_LOOPBACK: &str = "--allowed-networks=127.0.0.0/8,::1/128";
 /// Time limit for a cycle with the timing of real hubs, including cooldown and retries.
 const CYCLE_LIMIT: Duration = Duration::from_mins(15);
 
@@ -50,15 +52,8 @@ struct Session<'a> {
 /// Returns an error if a run has another result than expected, or does not finish in time.
 pub fn run(options: &Options) -> Result<Value> {
     let scenarios = options.scenario.as_deref().map(scenarios::select).transpose()?;
-    let mut hubs = Vec::new();
-    for name in HUBS {
-        let hub = cluster::up(&cluster::Options { name: name.into(), mode: Some(Mode::ControlPlane) })?;
-        hubs.push(Kubectl::new(&hub.kubectl, &hub.kubeconfig));
-    }
-    let session = Session { hubs, options, logs: workspace::target().join("examples") };
-    fs::create_dir_all(&session.logs)?;
-    // Both API servers listen on the loopback interface.
-    let operator_options = ["--allowed-networks=127.0.0.0/8,::1/128".to_owned()];
+    let session = Session::new(HUBS.into_iter().map(start_hub).collect::<Result<_>>()?, options)?;
+    let operator_options = [ALLOW_LOOPBACK.to_owned()];
     let operator = Operator::start(&session.hubs[0], &session.logs.join(format!("{NAME}.log")), &operator_options)?;
     let result = match scenarios {
         None => session.soak(),
@@ -78,11 +73,36 @@ pub fn run(options: &Options) -> Result<Value> {
     Ok(results)
 }
 
+/// Makes a cluster the first hub, starts the second one, and returns a run after which both have their initial roles.
+pub fn short_form(cluster: &Running) -> Result<ShortForm> {
+    const OPTIONS: &Options = &Options { fast: true, cycles: 2, resume: false, scenario: None };
+    let session =
+        Session::new(vec![Kubectl::new(&cluster.kubectl, &cluster.kubeconfig), start_hub(HUBS[1])?], OPTIONS)?;
+    let controllers = session.start_hubs()?;
+    session.hubs[0].apply(&read("template.yaml")?)?;
+    Ok(ShortForm::new(session.manifest(OPTIONS.cycles, &[])?, move || {
+        // The controllers run for as long as this closure exists.
+        let _ = &controllers;
+        Ok(hubs::remaining_faults(&session.hubs)?.len())
+    }))
+}
+
+fn start_hub(name: &str) -> Result<Kubectl> {
+    let hub = cluster::up(&cluster::Options { name: name.into(), mode: Some(Mode::ControlPlane) })?;
+    Ok(Kubectl::new(&hub.kubectl, &hub.kubeconfig))
+}
+
 fn read(file: &str) -> Result<String> {
     workspace::read(&format!("examples/{NAME}/{file}"))
 }
 
-impl Session<'_> {
+impl<'a> Session<'a> {
+    fn new(hubs: Vec<Kubectl>, options: &'a Options) -> Result<Self> {
+        let logs = workspace::target().join("examples");
+        fs::create_dir_all(&logs)?;
+        Ok(Self { hubs, options, logs })
+    }
+
     fn start_hubs(&self) -> Result<hubs::Controllers> {
         let start = || hubs::start_controllers(&self.hubs, self.options.fast, &self.logs.join("hub-controllers.log"));
         if self.options.resume {
@@ -125,6 +145,12 @@ impl Session<'_> {
     /// Executes `soakrun.yaml` with other values for these parameters, and returns its final status.
     fn execute(&self, cycles: u32, parameters: &[(&str, &str)]) -> Result<Value> {
         self.delete_run(NAME)?;
+        self.hubs[0].apply(&read("template.yaml")?)?;
+        self.hubs[0].apply(&self.manifest(cycles, parameters)?.to_string())?;
+        self.follow(NAME, cycles)
+    }
+
+    fn manifest(&self, cycles: u32, parameters: &[(&str, &str)]) -> Result<Value> {
         let mut run: Value = serde_yaml_ng::from_str(&read("soakrun.yaml")?)?;
         run["spec"]["cycles"] = cycles.into();
         let mut parameters = parameters.to_vec();
@@ -137,9 +163,7 @@ impl Session<'_> {
             known.find(|it| it["name"] == name).with_context(|| format!("the run lacks {name}"))?["value"] =
                 value.into();
         }
-        self.hubs[0].apply(&read("template.yaml")?)?;
-        self.hubs[0].apply(&run.to_string())?;
-        self.follow(NAME, cycles)
+        Ok(run)
     }
 
     /// Like [`Self::execute`], but returns an error unless the run succeeds.
@@ -165,6 +189,9 @@ fn collect_results(hub: &Kubectl, status: &Value, faults_left: usize) -> Result<
     let records = |kind: &str| example::records(hub, NAMESPACE, NAME, kind, status);
     let cycles = records("cycle")?;
     let summary = records("summary")?.pop().context("the run has no summary")?;
+    let objects = summary["snapshots"].as_array().into_iter().flatten().map(|it| it["objects"].to_string());
+    let has_both_hubs = |objects: &String| HUBS.iter().all(|hub| objects.contains(&format!("{hub}/version")));
+    ensure!(objects.filter(has_both_hubs).count() == 2, "a snapshot lacks the version of a hub");
     // Ignore injections that were canceled before they started.
     let injections = example::steps(&cycles).filter(|step| step.pointer("/outputs/injectedAt").is_some()).count();
     let monitors = summary["monitors"].as_array().into_iter().flatten();

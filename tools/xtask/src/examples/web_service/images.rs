@@ -7,17 +7,18 @@ use std::{
 
 use anyhow::{Context, Result};
 
-use super::directory;
+use super::{NAME, directory};
 use crate::{
     cluster::Running,
     images::{
         image::{self, ImageSpec},
-        load_images, operator_image, python, toxiproxy,
+        load_images, operator_image, python,
+        servers::{self, USER},
+        toxiproxy,
     },
     tools,
 };
 
-const USER: u32 = 65_532;
 const JAEGER_VERSION: &str = "1.31.0";
 const POSTGRES: &str = "usr/lib/postgresql/15";
 const CHROMIUM: &str = "usr/lib/chromium";
@@ -28,8 +29,9 @@ pub fn load(cluster: &Running) -> Result<()> {
     tools::install(&[("/usr/share/doc/libpq5", "libpq5"), ("/usr/share/doc/libxml2", "libxml2")])?;
     let jaeger = tools::install_from_conda("jaeger", JAEGER_VERSION, "jaeger-all-in-one")?;
     cluster.load_image(&image::build(&server("jaeger", &jaeger))?)?;
-    cluster.load_image(&image::build(&server("versitygw", &tools::path("versitygw")?))?)?;
-    [operator_image::for_tests, load_images::locust, toxiproxy::build, prometheus, alertmanager, postgres, service]
+    cluster.load_image(&servers::versitygw(NAME)?)?;
+    cluster.load_image(&servers::prometheus(NAME)?)?;
+    [operator_image::for_tests, load_images::locust, toxiproxy::build, alertmanager, postgres, service]
         .into_iter()
         .try_for_each(|build| cluster.load_image(&build()?))
 }
@@ -90,11 +92,6 @@ fn postgres() -> Result<PathBuf> {
     image::build(&spec)
 }
 
-fn prometheus() -> Result<PathBuf> {
-    let program = tools::prometheus()?;
-    image::build(&server("prometheus", &program).libraries(&program)?)
-}
-
 fn alertmanager() -> Result<PathBuf> {
     let (package, templates) = ("prometheus-alertmanager", "usr/share/prometheus");
     let program = tools::debian_server(package, "usr/bin/prometheus-alertmanager")?;
@@ -107,7 +104,7 @@ fn named(suffix: &str) -> ImageSpec {
 }
 
 fn server(name: &str, program: &Path) -> ImageSpec {
-    named(&format!("-{name}")).file(program, "bin/server", 0o755).entrypoint(&["/bin/server"])
+    servers::server(&format!("localhost/{NAME}-{name}:1"), program)
 }
 
 /// Adds a program or a library under the path that it has below a directory, and the libraries that it loads.

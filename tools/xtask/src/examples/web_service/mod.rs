@@ -6,13 +6,19 @@ mod install;
 mod run;
 mod scenarios;
 
-use std::{fs, path::PathBuf, process::Command, time::Instant};
+use std::{fs, path::PathBuf, time::Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use crate::{
-    cluster::Running, examples::example::text, images::operator_image, kubectl::Kubectl, operator::Operator, workspace,
+    cluster::Running,
+    examples::example::{ShortForm, text},
+    images::operator_image,
+    kubectl::Kubectl,
+    operator::Operator,
+    plugin::Plugin,
+    workspace,
 };
 use figures::Outcome;
 use run::Run;
@@ -28,7 +34,7 @@ struct Session {
     /// kubectl without a namespace.
     cluster: Kubectl,
     kubectl: Kubectl,
-    plugin: PathBuf,
+    plugin: Plugin,
     /// Directory with the object store of the runs, their reports and the operator's log.
     output: PathBuf,
     fast: bool,
@@ -41,20 +47,10 @@ struct Session {
 /// Returns an error if a scenario does not have the expected result.
 pub fn run(cluster: &Running, scenario: Option<&str>, fast: bool) -> Result<()> {
     let scenarios = scenarios::select(scenario)?;
-    let kubectl = Kubectl::new(&cluster.kubectl, &cluster.kubeconfig);
-    let session = Session {
-        kubectl: kubectl.with_namespace(NAME),
-        cluster: kubectl,
-        plugin: workspace::binary("kubectl-soak")?,
-        output: workspace::target().join("examples").join(NAME),
-        fast,
-    };
-    eprintln!("building the images");
-    images::load(cluster)?;
     if scenarios.iter().any(|scenario| scenario.name == scenarios::JOURNEYS) {
         images::load_browser(cluster)?;
     }
-    install::install(&session)?;
+    let session = Session::install(cluster, fast)?;
     let operator = session.start_operator()?;
     let outcomes = scenarios.into_iter().map(|scenario| session.execute(scenario)).collect::<Result<Vec<_>>>()?;
     let faults_left = session.count_faults()?;
@@ -67,11 +63,39 @@ pub fn run(cluster: &Running, scenario: Option<&str>, fast: bool) -> Result<()> 
     Ok(())
 }
 
+/// Installs the example, and returns its soak at the scale of 2 cores.
+pub fn short_form(cluster: &Running) -> Result<ShortForm> {
+    let session = Session::install(cluster, true)?;
+    session.seed()?;
+    Ok(ShortForm::new(session.manifest("soak")?, move || session.count_faults()))
+}
+
 fn directory() -> PathBuf {
     workspace::root().join("examples").join(NAME)
 }
 
 impl Session {
+    fn install(cluster: &Running, fast: bool) -> Result<Self> {
+        let kubectl = Kubectl::new(&cluster.kubectl, &cluster.kubeconfig);
+        let output = workspace::target().join("examples").join(NAME);
+        let session = Self {
+            kubectl: kubectl.with_namespace(NAME),
+            plugin: Plugin::build(&kubectl, &output.join("store"))?,
+            cluster: kubectl,
+            output,
+            fast,
+        };
+        eprintln!("building the images");
+        images::load(cluster)?;
+        install::install(&session)?;
+        Ok(session)
+    }
+
+    /// Stores the documents that the scenarios expect.
+    fn seed(&self) -> Result<()> {
+        self.kubectl.run(&["exec", "deployment/chunker-baseline", "--", "python3", "-m", "operations.seed"]).map(drop)
+    }
+
     fn start_operator(&self) -> Result<Operator> {
         fs::create_dir_all(self.store())?;
         let options = [
@@ -93,7 +117,7 @@ impl Session {
         let (name, start) = (scenario.name, Instant::now());
         eprintln!("{name}");
         self.delete_run(name)?;
-        self.kubectl.run(&["exec", "deployment/chunker-baseline", "--", "python3", "-m", "operations.seed"])?;
+        self.seed()?;
         self.kubectl.apply(&self.manifest(name)?.to_string())?;
         let alongside = (scenario.alongside)(self);
         let run = Run::follow(self, name)?;
@@ -123,7 +147,7 @@ impl Session {
         let name = format!("{schedule}-triggered");
         eprintln!("{name}");
         self.delete_run(&name)?;
-        self.plugin(&["trigger", schedule, "--name", &name])?;
+        self.plugin.run(&["trigger", schedule, "--name", &name, "--namespace", NAME])?;
         Run::follow(self, &name)
     }
 
@@ -157,19 +181,6 @@ impl Session {
 
     fn store(&self) -> PathBuf {
         self.output.join("store")
-    }
-
-    fn plugin(&self, arguments: &[&str]) -> Result<()> {
-        let output = Command::new(&self.plugin)
-            .args(arguments)
-            .args(["--namespace", NAME])
-            .env("KUBECONFIG", self.kubectl.kubeconfig())
-            .env("SOAK_RESULTS_VOLUME_PATH", self.store())
-            .output()
-            .context("failed to start kubectl-soak")?;
-        let error = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "kubectl soak {}: {}", arguments.join(" "), error.trim());
-        Ok(())
     }
 }
 

@@ -34,7 +34,7 @@ impl Run {
         let files = image::files(&directory)?;
         let read = |path: &PathBuf| anyhow::Ok(serde_json::from_slice::<Value>(&fs::read(path)?)?);
         let report = session.output.join(name);
-        session.plugin(&["report", name, "--output", &report.to_string_lossy()])?;
+        session.plugin.report(NAME, name, &report)?;
         Ok(Self {
             status,
             summary: read(&directory.join("summary.json")).context("failed to read the summary")?,

@@ -1,0 +1,1 @@
+"""Programs for the steps that operate etcd."""

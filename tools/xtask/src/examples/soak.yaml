@@ -1,0 +1,30 @@
+# Judges the operator that executes this run. The first minutes after its start are a warm-up, which the checks recognize.
+apiVersion: soak.dev/v1alpha1
+kind: SoakRun
+metadata: {name: operator, namespace: raft-soak}
+spec:
+  serviceAccountName: raft-soak
+  cycles: 1
+  cycleTimeout: TIMEOUT
+  phases:
+    - name: watch
+      steps: [{name: watch, sleep: {duration: DURATION}}]
+  monitors:
+    - name: memory-bytes
+      interval: 10s
+      http: &metrics {url: "http://ADDRESS/metrics"}
+      value: double(response.body.find("\\nprocess_resident_memory_bytes [0-9]+").split(" ")[1])
+    - name: files
+      interval: 10s
+      http: *metrics
+      value: double(response.body.find("\\nprocess_open_fds [0-9]+").split(" ")[1])
+    - name: threads
+      interval: 10s
+      http: *metrics
+      value: double(response.body.find("\\nprocess_threads [0-9]+").split(" ")[1])
+  criteria:
+    checks:
+      - {name: memory-growth, metric: monitors.memory-bytes, statistic: GrowthPerHour, max: 10Mi}
+      - {name: memory, metric: monitors.memory-bytes, statistic: Max, max: 512Mi}
+      - {name: file-growth, metric: monitors.files, statistic: GrowthPerHour, max: 10}
+      - {name: thread-growth, metric: monitors.threads, statistic: GrowthPerHour, max: 5}
