@@ -104,7 +104,9 @@ pub fn run(options: &Options) -> Result<()> {
         workspace::run("cargo", &[&build, only_operator.as_slice()].concat(), &[])?;
     }
     let cluster = if uses_cluster {
-        let cluster = cluster::up(&cluster::Options::named(&options.cluster))?;
+        // `long-run` starts no pods, so a cluster of any mode will do.
+        let existing = cluster::running(&options.cluster).ok().filter(|_| names == [long_run::NAME]);
+        let cluster = existing.map_or_else(|| cluster::up(&cluster::Options::named(&options.cluster)), Ok)?;
         operator::install_crds(&Kubectl::new(&cluster.kubectl, &cluster.kubeconfig))?;
         Some(cluster)
     } else {
