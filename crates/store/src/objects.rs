@@ -240,7 +240,7 @@ impl ObjectStoreClient {
         match put {
             Ok(_) | Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {}
             // Without conditional writes, another write can't interfere, because the path contains the UID of the run and the section.
-            Err(Error::NotSupported { .. } | Error::NotImplemented { .. }) => {
+            Err(error) if is_unsupported(&error) => {
                 let put = with_timeout(self.store.put(&path, content.into())).await;
                 put.map_err(|error| store_error(&action, &error))?;
             }
@@ -351,9 +351,19 @@ pub(super) fn read_each<'a, I: Send + 'a, T: Send + 'a>(
     stream::iter(items.into_iter().map(move |item| memory::scope(read(item)))).buffered(MAX_CONCURRENT_READS).boxed()
 }
 
+/// Returns whether the client or the server lacks a feature. The library has no variant for the status of the server.
+fn is_unsupported(error: &Error) -> bool {
+    matches!(error, Error::NotSupported { .. } | Error::NotImplemented { .. })
+        || error.to_string().contains("501 Not Implemented")
+}
+
 /// Waits for an operation within [`TIMEOUT`].
 async fn with_timeout<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    tokio::time::timeout(TIMEOUT, call).await.unwrap_or_else(|_| {
+    within(tokio::time::Instant::now() + TIMEOUT, call).await
+}
+
+async fn within<T>(deadline: tokio::time::Instant, call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    tokio::time::timeout_at(deadline, call).await.unwrap_or_else(|_| {
         Err(Error::Generic { store: "results", source: format!("no response within {} s", TIMEOUT.as_secs()).into() })
     })
 }

@@ -5,9 +5,8 @@
 use std::{
     fs,
     io::Write,
-    net::TcpListener,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     thread,
     time::{Duration, Instant},
 };
@@ -17,6 +16,7 @@ use flate2::{Compression, write::GzEncoder};
 use serde_json::{Value, json};
 
 use crate::{
+    background::{Background, free_address},
     cluster::Running,
     examples::{
         example::{self, text},
@@ -35,16 +35,6 @@ const RUN: &str = "soakruns.soak.dev/long-run";
 const STEPS: u64 = 5;
 const GOAL_MEGABYTES: f64 = 200.0;
 
-/// S3 server whose objects are the files of a directory. Dropping it stops the process.
-struct Server(Child);
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 /// Runs the benchmark.
 ///
 /// # Errors
@@ -53,7 +43,7 @@ impl Drop for Server {
 pub fn run(cluster: &Running, cycles: u64) -> Result<Value> {
     let kubectl = Kubectl::new(&cluster.kubectl, &cluster.kubeconfig).with_namespace(NAME);
     let (output, plugin) = (workspace::target().join("bench-long-run"), workspace::binary("kubectl-soak")?);
-    let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
+    let address = free_address()?;
     let _server = start_server(&output, &address)?;
     let options = [ALLOW_LOOPBACK.to_owned(), format!("--watch-namespace={NAME}")];
     let operator = Operator::start(&kubectl, &output.join("operator.log"), &options)?;
@@ -72,6 +62,9 @@ pub fn run(cluster: &Running, cycles: u64) -> Result<Value> {
     ensure!(status["phase"] == "Succeeded", "{}", text(&status, "message"));
     let files = read_json(&directory.join("index.json"))?["files"].as_array().map_or(0, Vec::len) as u64;
     ensure!(files > cycles * (1 + STEPS), "the index has only {files} files");
+
+    let series = fs::read_to_string(directory.join("series.jsonl"))?.lines().count() as u64;
+    ensure!(series == cycles, "the series has {series} of {cycles} cycles");
 
     let start = Instant::now();
     let mut report = Command::new(plugin);
@@ -93,7 +86,8 @@ pub fn run(cluster: &Running, cycles: u64) -> Result<Value> {
     }))
 }
 
-fn start_server(output: &Path, address: &str) -> Result<Server> {
+/// Starts an S3 server whose objects are the files of a directory.
+fn start_server(output: &Path, address: &str) -> Result<Background> {
     if output.exists() {
         fs::remove_dir_all(output)?;
     }
@@ -101,7 +95,7 @@ fn start_server(output: &Path, address: &str) -> Result<Server> {
     fs::create_dir_all(output.join("metadata"))?;
     let mut server = Command::new(tools::path("versitygw")?);
     server.args(["--port", address, "--access=bench-user", "--secret=bench-password", "--quiet", "posix", "--sidecar"]);
-    Ok(Server(server.arg(output.join("metadata")).arg(output.join("data")).stdout(Stdio::null()).spawn()?))
+    Background::start(server.arg(output.join("metadata")).arg(output.join("data")).stdout(Stdio::null()))
 }
 
 /// Replaces the step in the record of a cycle with pod steps, and stores their logs.
@@ -120,7 +114,7 @@ fn add_steps(directory: &Path, cycle: u64) -> Result<()> {
         let fields = json!({
             "name": name, "kind": "pod", "pod": format!("{NAME}-c{cycle}-work-{name}-1"), "node": "node-1", "exitCode": 0,
             "outputs": {"keys": 200, "p99Milliseconds": 20 + (cycle * number) % 7},
-            "log": {"file": file, "text": log, "bytes": log.len()},
+            "log": {"file": file, "text": log, "truncated": false, "bytes": log.len()},
         });
         fields.as_object().into_iter().flatten().for_each(|(field, value)| step[field] = value.clone());
         anyhow::Ok(step)

@@ -1,5 +1,6 @@
 //! `cargo xtask`: development tasks, such as local clusters, tests and generated files.
 
+mod background;
 mod bench;
 mod checks;
 mod cluster;

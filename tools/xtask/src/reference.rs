@@ -10,6 +10,8 @@ use crate::{checks::text::anchor, workspace};
 /// Directory with an example for each object that has one. The name of a file is the kind and the path of the object.
 const EXAMPLES: &str = "docs/reference/examples";
 
+/// Fields that all requests share. Only the section about loads describes their parts.
+const CONNECTION_FIELDS: [&str; 3] = ["auth", "tls", "valueFrom"];
 /// Objects that have the same fields as others, and the objects under which the reference describes them.
 const REPEATED: [(&str, &str); 4] = [
     ("spec.setup[]", "spec.phases[].steps[]"),
@@ -68,6 +70,10 @@ impl Page<'_> {
         let mut objects = Vec::new();
         for (name, field) in fields {
             let (type_name, object) = type_of(field);
+            if CONNECTION_FIELDS.contains(&name.as_str()) && !path.starts_with("spec.loads") {
+                let _ = writeln!(self.text, "| [`{name}`](connections.md) | {type_name} | {} |", describe(field));
+                continue;
+            }
             // An object without a schema, such as a `load` step, can still have an example.
             let with_example = || Some(format!("{path}.{name}")).filter(|it| self.example(it).is_some());
             let inner = inner_path(path, name, field).or_else(with_example);

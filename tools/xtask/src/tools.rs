@@ -124,7 +124,13 @@ pub fn cache() -> PathBuf {
 pub fn path(name: &str) -> Result<PathBuf> {
     let tool = find(name)?;
     if let Some(version) = KUBERNETES.get().filter(|_| tool.module == "kubernetes") {
-        return install_from_conda("kubernetes", version, name);
+        // Older versions lack the package that combines all programs.
+        let package = match name {
+            _ if version == PREBUILT_KUBERNETES => "kubernetes",
+            "kubectl" => "kubernetes-client",
+            _ => "kubernetes-server",
+        };
+        return install_from_conda(package, version, name);
     }
     // The etcd of conda-forge and of Debian 12 is too old for streaming lists, so it is always built.
     if KUBERNETES.get().is_some() && name == "helm" {

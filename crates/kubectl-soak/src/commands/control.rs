@@ -79,9 +79,9 @@ pub(super) async fn wait_for_verdict(
     let finished = wait::wait(cluster, run, timeout.map(Duration::as_std)).await;
     let records = match (&finished, &report) {
         (Err(_), None) => None,
-        (Err(_), Some(_)) => read_report_records(cluster, run, None).await.ok(),
+        (Err(_), Some(_)) => Box::pin(read_report_records(cluster, run, None)).await.ok(),
         // An outage of the store must not hide the verdict.
-        (Ok(finished), _) => Some(read_report_records(cluster, run, None).await.unwrap_or_else(|error| {
+        (Ok(finished), _) => Some(Box::pin(read_report_records(cluster, run, None)).await.unwrap_or_else(|error| {
             if report.is_some() {
                 warn(format_args!("warning: the report contains no cycles: failed to read the records: {error}"));
             }
@@ -90,7 +90,7 @@ pub(super) async fn wait_for_verdict(
     };
     match (records, report) {
         (Some(records), Some(directory)) if finished.is_ok() => {
-            _ = write_report(cluster, &records, None, &directory).await?
+            write_report(cluster, &records, None, &directory).await?;
         }
         // After a timeout, the report describes the cycles until now.
         (Some(records), Some(directory)) => _ = write_report(cluster, &records, None, &directory).await,
@@ -117,7 +117,7 @@ pub(super) async fn write_report(
     output: &Path,
 ) -> Result<bool, CliError> {
     let mut report = report::create_report(records, baseline);
-    super::artifacts::copy(cluster, &mut report, output).await;
+    Box::pin(super::artifacts::copy(cluster, &mut report, output)).await;
     let files = report::render_files(&report, records, baseline)?;
     let failed = |path: PathBuf| move |source| CliError::Write { path, source };
     fs::create_dir_all(output).map_err(failed(output.to_owned()))?;

@@ -109,7 +109,7 @@ pub(super) async fn read_run(
     let status = run.status.clone().unwrap_or_default();
     // An attempt that has just started, or has failed before its first step, has no records.
     let attempt = attempt.unwrap_or(status.attempt);
-    let records = RunRecords::from_stored(&run_ref, &stored, attempt)
+    let records = RunRecords::from_stored(&run_ref, stored, attempt)
         .ok_or_else(|| no_records_error(cluster, name, attempt, &status))?;
     for name in &records.corrupt_records {
         warn(format_args!(

@@ -1,6 +1,6 @@
 //! Records on which a report is based.
 
-use std::collections::BTreeMap;
+use std::{borrow::Borrow, collections::BTreeMap};
 
 use soak_api::{
     checkpoint::{CycleCounts, Outcome, SectionKind},
@@ -31,9 +31,14 @@ impl RunRecords {
     /// Returns the records of one run attempt. Returns `None` if the attempt has no records.
     ///
     /// Skips records that were modified or that belong to another run or attempt. `corrupt_records` contains their names.
-    pub fn from_stored(run: &RunRef, stored: &[StoredRecord], attempt: u32) -> Option<Self> {
+    pub fn from_stored(
+        run: &RunRef,
+        stored: impl IntoIterator<Item: Borrow<StoredRecord>>,
+        attempt: u32,
+    ) -> Option<Self> {
         let mut records = Self { run: RunRef { attempt, ..run.clone() }, ..Self::default() };
-        for record in stored.iter().filter(|record| record.attempt == attempt) {
+        for record in stored.into_iter().filter(|record| record.borrow().attempt == attempt) {
+            let record: &StoredRecord = record.borrow();
             if !record.is_intact || !records.add(record) {
                 records.corrupt_records.push(record.name.clone());
             }
@@ -99,7 +104,10 @@ impl RunRecords {
             self.summary = stored.summary().ok().filter(|summary| summary.run == self.run);
             return self.summary.is_some();
         }
-        let Ok(record) = stored.cycle() else { return false };
+        let Ok(mut record) = stored.cycle() else { return false };
+        // A long run has thousands of these lists, whose items are large.
+        record.phases.shrink_to_fit();
+        record.phases.iter_mut().for_each(|phase| phase.steps.shrink_to_fit());
         if record.run != self.run || RecordPart::from((record.section, record.cycle)) != stored.part {
             return false;
         }

@@ -580,7 +580,7 @@ fn modified_and_foreign_records_are_skipped() {
     assert_eq!(latest.corrupt_records, ["record-3"]);
     assert_eq!(RunRecords::from_stored(run_ref, &all, 1).unwrap().cycles.len(), 1);
     assert_eq!(RunRecords::from_stored(run_ref, &all, 3), None);
-    assert_eq!(RunRecords::from_stored(run_ref, &[], 1), None);
+    assert_eq!(RunRecords::from_stored(run_ref, &all[..0], 1), None);
     let other = RunRef { namespace: "other".into(), ..run_ref.clone() };
     let foreign = RunRecords::from_stored(&other, &all, 2).unwrap();
     assert_eq!((foreign.cycles.len(), foreign.corrupt_records.len()), (0, 3));

@@ -1,6 +1,6 @@
 //! Lists directories of an object store. The memory doesn't depend on the number of logs and artifacts.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use futures::{
     StreamExt, TryStreamExt,
@@ -11,8 +11,9 @@ use object_store::{
     list::{PaginatedListOptions, PaginatedListStore},
     path::Path,
 };
+use tokio::time::Instant;
 
-use super::{ObjectStoreClient, store_error, with_timeout};
+use super::{ObjectStoreClient, TIMEOUT, store_error, within};
 use crate::{RecordPart, StoreError};
 use soak_api::records::RunRef;
 use soak_limits::memory;
@@ -25,6 +26,8 @@ const MAX_BATCH: usize = 8 << 20;
 const FILE_MEMORY: usize = 96;
 /// Maximum length of the path of a listed file, in bytes. Object stores allow about 1,024. Each segment of a parsed path takes memory.
 const MAX_PATH: usize = 4_096;
+/// Time by which each listed file extends the timeout of its list.
+const TIME_PER_FILE: Duration = Duration::from_millis(5);
 /// Number of files in one list response of Azure. The default of 5,000 files would exceed the limit for XML responses.
 const AZURE_PAGE_SIZE: usize = 500;
 
@@ -122,15 +125,17 @@ impl ObjectStoreClient {
         mut take: impl FnMut(ObjectMeta) -> bool,
     ) -> Result<bool, StoreError> {
         let mut files = self.list(directory);
+        let mut deadline = Instant::now() + TIMEOUT;
         let read = async {
-            while let Some(file) = files.try_next().await? {
+            while let Some(file) = within(deadline, files.try_next()).await? {
+                deadline += TIME_PER_FILE;
                 if file.location.as_ref().len() <= MAX_PATH && !take(file) {
                     return Ok(false);
                 }
             }
             Ok(true)
         };
-        with_timeout(read).await.map_err(|error| store_error(&self.error_context("list", directory), &error))
+        read.await.map_err(|error| store_error(&self.error_context("list", directory), &error))
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::{
     fs,
-    net::TcpListener,
     path::PathBuf,
+    process::Command,
     thread,
     time::{Duration, Instant},
 };
@@ -12,6 +12,7 @@ use anyhow::{Result, anyhow, ensure};
 use serde_json::{Value, json};
 
 use crate::{
+    background::{Background, free_address},
     cluster,
     examples::{
         ci_soak,
@@ -21,7 +22,7 @@ use crate::{
     kubectl::Kubectl,
     operator::{self, Operator},
     plugin::Plugin,
-    workspace,
+    tools, workspace,
 };
 
 /// Run that judges the operator, with placeholders in capital letters.
@@ -77,7 +78,8 @@ pub fn run(options: &Options) -> Result<()> {
     let examples = installers.into_iter().map(|install| install(&cluster)).collect::<Result<Vec<_>>>()?;
 
     let (start, half) = (Instant::now(), Duration::from_hours(1).mul_f64(options.hours / 2.0));
-    let judge = judge(&installation.address, half)?;
+    let prometheus = free_address()?;
+    let (_prometheus, judge) = (installation.start_prometheus(&prometheus)?, judge(&prometheus, half)?);
     let (totals, supervised) = thread::scope(|scope| {
         let supervisor = scope.spawn(|| {
             let survivor = installation.kill_until(first, start + half)?;
@@ -126,7 +128,7 @@ fn repeat(examples: &[ShortForm], kubectl: &Kubectl, plugin: &Plugin, end: Insta
         example::start(kubectl, run)?;
         let status = example::follow(kubectl, namespace, name, example::LIMIT)?;
         let cycles = status["cycles"]["completed"].as_u64().unwrap_or_default();
-        let records = plugin.cycles(namespace, name)?;
+        let records = if cycles == 0 { Vec::new() } else { plugin.cycles(namespace, name)? };
         totals.expect_success(name, &status);
         totals.runs += 1;
         totals.cycles += cycles;
@@ -149,7 +151,7 @@ impl Installation {
     fn new(kubectl: Kubectl) -> Result<Self> {
         operator::install_crds(&kubectl)?;
         let output = workspace::target().join("examples/soak");
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
+        let address = free_address()?;
         let mut options = raft::operator_options(&output.join("store"))?;
         options.extend([hub_switchover::ALLOW_LOOPBACK.to_owned(), format!("--metrics-bind-address={address}")]);
         // A build during the soak must not change the operator.
@@ -160,6 +162,20 @@ impl Installation {
 
     fn start_operator(&self, kills: u32) -> Result<Operator> {
         Operator::spawn(&self.program, &self.kubectl, &self.output.join(format!("operator-{kills}.log")), &self.options)
+    }
+
+    /// Starts Prometheus, which reads the metrics of the operator.
+    fn start_prometheus(&self, address: &str) -> Result<Background> {
+        let (config, data) = (self.output.join("prometheus.yml"), self.output.join("prometheus"));
+        let job =
+            json!({"job_name": "operator", "scrape_interval": "5s", "static_configs": [{"targets": [self.address]}]});
+        fs::write(&config, json!({"scrape_configs": [job]}).to_string())?;
+        if data.exists() {
+            fs::remove_dir_all(&data)?;
+        }
+        let mut command = Command::new(tools::prometheus()?);
+        command.arg("--config.file").arg(config).arg("--storage.tsdb.path").arg(data);
+        Background::start(command.args(["--log.level=error", "--web.listen-address", address]))
     }
 
     /// Kills and starts the operator until a time. Returns the last operator, and the number of kills.

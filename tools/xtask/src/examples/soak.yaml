@@ -9,19 +9,11 @@ spec:
   phases:
     - name: watch
       steps: [{name: watch, sleep: {duration: DURATION}}]
+  # The operator refuses to show its metrics to runs, so they come from Prometheus.
   monitors:
-    - name: memory-bytes
-      interval: 10s
-      http: &metrics {url: "http://ADDRESS/metrics"}
-      value: double(response.body.find("\\nprocess_resident_memory_bytes [0-9]+").split(" ")[1])
-    - name: files
-      interval: 10s
-      http: *metrics
-      value: double(response.body.find("\\nprocess_open_fds [0-9]+").split(" ")[1])
-    - name: threads
-      interval: 10s
-      http: *metrics
-      value: double(response.body.find("\\nprocess_threads [0-9]+").split(" ")[1])
+    - {name: memory-bytes, interval: 10s, promql: {url: "http://ADDRESS", query: process_resident_memory_bytes}}
+    - {name: files, interval: 10s, promql: {url: "http://ADDRESS", query: process_open_fds}}
+    - {name: threads, interval: 10s, promql: {url: "http://ADDRESS", query: process_threads}}
   criteria:
     checks:
       - {name: memory-growth, metric: monitors.memory-bytes, statistic: GrowthPerHour, max: 10Mi}

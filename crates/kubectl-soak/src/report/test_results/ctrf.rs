@@ -1,52 +1,83 @@
 //! `ctrf.json`: test results in the Common Test Report Format (<https://ctrf.io>), with the same test cases as `junit.xml`.
 
+use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
-use super::cases::{TestCase, section_name, test_suites};
+use super::cases::{TestCase, TestSuite, section_name, test_suites};
 use crate::report::{ReportError, document::Report, failures::failed_attempts, records::RunRecords};
 use soak_api::{checkpoint::Outcome, records::CycleRecord, text::without_colors};
 
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Document<'a> {
+    report_format: &'a str,
+    spec_version: &'a str,
+    generated_by: &'a str,
+    results: Results<'a>,
+}
+
+#[derive(Serialize)]
+struct Results<'a> {
+    #[serde(flatten)]
+    others: Value,
+    tests: Tests<'a>,
+}
+
+/// Test cases, which are written one by one. As JSON values, those of a long run would take hundreds of megabytes.
+struct Tests<'a> {
+    report: &'a Report,
+    suites: &'a [TestSuite<'a>],
+}
+
+impl Serialize for Tests<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let cases = self.suites.iter().flat_map(|suite| suite.cases.iter().map(|case| (suite.section, case)));
+        serializer.collect_seq(cases.map(|(section, case)| render_case(self.report, section, case)))
+    }
+}
+
 pub(crate) fn render(report: &Report, run: &RunRecords) -> Result<String, ReportError> {
     let suites = test_suites(report, run);
-    let tests: Vec<Value> = suites
-        .iter()
-        .flat_map(|suite| suite.cases.iter().map(|case| render_case(report, suite.section, case)))
-        .collect();
-    let count = |status: &str| tests.iter().filter(|test| test["status"] == status).count();
+    let cases = || suites.iter().flat_map(|suite| &suite.cases);
+    let count = |wanted: &str| cases().filter(|case| status(case) == wanted).count();
     let millis = |at: Option<chrono::DateTime<chrono::Utc>>| at.map_or(0, |at| at.timestamp_millis());
     let last = report.finished_at.or_else(|| run.sections().last().and_then(|section| section.finished_at));
-    let document = json!({
-        "reportFormat": "CTRF",
-        "specVersion": "0.0.0",
-        "generatedBy": concat!("soak-operator ", env!("CARGO_PKG_VERSION")),
-        "results": {
-            "tool": {"name": "soak-operator", "version": report.environment.operator_version},
-            "summary": {
-                "tests": tests.len(),
-                "passed": count("passed"),
-                "failed": count("failed"),
-                "skipped": count("skipped"),
-                "pending": 0,
-                "other": count("other"),
-                "start": millis(report.started_at),
-                "stop": millis(last),
-            },
-            "tests": tests,
-            "environment": {"testEnvironment": report.environment.kubernetes_version, "extra": {"specDigest": report.environment.spec_digest}},
-        }
+    let others = json!({
+        "tool": {"name": "soak-operator", "version": report.environment.operator_version},
+        "summary": {
+            "tests": cases().count(),
+            "passed": count("passed"),
+            "failed": count("failed"),
+            "skipped": count("skipped"),
+            "pending": 0,
+            "other": count("other"),
+            "start": millis(report.started_at),
+            "stop": millis(last),
+        },
+        "environment": {"testEnvironment": report.environment.kubernetes_version, "extra": {"specDigest": report.environment.spec_digest}},
     });
+    let document = Document {
+        report_format: "CTRF",
+        spec_version: "0.0.0",
+        generated_by: concat!("soak-operator ", env!("CARGO_PKG_VERSION")),
+        results: Results { others, tests: Tests { report, suites: &suites } },
+    };
     let mut text = serde_json::to_string(&document)?;
     text.push('\n');
     Ok(text)
 }
 
-fn render_case(report: &Report, section: Option<&CycleRecord>, case: &TestCase<'_>) -> Value {
-    let status = match case.outcome {
+const fn status(case: &TestCase<'_>) -> &'static str {
+    match case.outcome {
         None => "skipped",
         Some(Outcome::Succeeded) => "passed",
         Some(Outcome::Failed) => "failed",
         Some(Outcome::Inconclusive) => "other",
-    };
+    }
+}
+
+fn render_case(report: &Report, section: Option<&CycleRecord>, case: &TestCase<'_>) -> Value {
+    let status = status(case);
     let section = section.map(section_name);
     let suite = [Some(report.run.name.as_str()), section.as_deref(), case.phase];
     // A retry of the phase also repeats steps that have succeeded.

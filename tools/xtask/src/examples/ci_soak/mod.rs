@@ -130,6 +130,8 @@ impl Session {
         let manifests = ["access.yaml", "local.yaml", "template.yaml"].map(|file| format!("{DIRECTORY}/{file}"));
         example::apply_with_volumes(cluster, &session.kubectl, NAME, &manifests.each_ref().map(String::as_str))?;
         session.kubectl(&["wait", "pod/chat", "--for=condition=Ready", "--timeout=180s"])?;
+        // The status can say that the pod is ready before it has the address.
+        session.kubectl(&["wait", "pod/chat", "--for=jsonpath={.status.podIP}", "--timeout=60s"])?;
         // The operator runs outside of the cluster, where it can't resolve the name of a Service.
         let address = session.kubectl(&["get", "pod", "chat", "--output=jsonpath={.status.podIP}"])?;
         let secret = json!({

@@ -3,7 +3,7 @@
 use std::{
     fs::File,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::Command,
     thread,
     time::{Duration, Instant},
 };
@@ -12,7 +12,7 @@ use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
 use super::{HUBS, NAMESPACE, read};
-use crate::{examples::example::text, kubectl::Kubectl, workspace};
+use crate::{background::Background, examples::example::text, kubectl::Kubectl, workspace};
 
 pub const BACKUP: &str = "open-cluster-management-backup";
 /// Service account on both hubs.
@@ -20,17 +20,8 @@ const ACCOUNT: &str = "switchover";
 /// Time that the API server needs to serve new CRDs.
 const CRD_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Process that simulates the controllers of both hubs. Dropping it stops the process.
-pub struct Controllers(Child);
-
-impl Drop for Controllers {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-pub fn start_controllers(hubs: &[Kubectl], fast: bool, log: &Path) -> Result<Controllers> {
+/// Starts the process that simulates the controllers of both hubs.
+pub fn start_controllers(hubs: &[Kubectl], fast: bool, log: &Path) -> Result<Background> {
     let program = workspace::binary("hub-controllers")?;
     let mut command = Command::new(&program);
     command
@@ -40,8 +31,7 @@ pub fn start_controllers(hubs: &[Kubectl], fast: bool, log: &Path) -> Result<Con
         .arg(hubs[1].kubeconfig())
         .args(fast.then_some("--fast"));
     let output = File::create(log).with_context(|| format!("failed to create {}", log.display()))?;
-    let child = command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output).spawn();
-    Ok(Controllers(child.with_context(|| format!("failed to start {}", program.display()))?))
+    Background::start(command.stdout(output.try_clone()?).stderr(output))
 }
 
 /// Brings both hubs into their initial state, in which the first one is active. The controllers must not run.

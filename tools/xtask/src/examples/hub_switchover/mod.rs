@@ -9,6 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Map, Value, json};
 
 use crate::{
+    background::Background,
     cluster::{self, Mode, Running},
     examples::example::{self, ShortForm, text},
     kubectl::Kubectl,
@@ -103,7 +104,7 @@ impl<'a> Session<'a> {
         Ok(Self { hubs, options, logs })
     }
 
-    fn start_hubs(&self) -> Result<hubs::Controllers> {
+    fn start_hubs(&self) -> Result<Background> {
         let start = || hubs::start_controllers(&self.hubs, self.options.fast, &self.logs.join("hub-controllers.log"));
         if self.options.resume {
             return start();
