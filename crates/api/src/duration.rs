@@ -5,11 +5,11 @@ use std::{borrow::Cow, fmt, str::FromStr, time};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// Pattern of all strings that the schema and [`FromStr`] accept, which is that of GEP-2257 with days.
-const PATTERN: &str = "^([0-9]{1,5}(d|h|m|s|ms)){1,5}$";
+/// Pattern of all strings that the schema and [`FromStr`] accept, which is that of GEP-2257 with days and fractions.
+const PATTERN: &str = "^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$";
 /// Description of [`PATTERN`].
 pub(super) const ACCEPTED: &str =
-    "must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms";
+    "must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms";
 
 /// Length of time with a resolution of one millisecond, written as `1d12h`, `90s` or `250ms`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -58,13 +58,15 @@ impl FromStr for Duration {
         let mut rest = text;
         let mut total = time::Duration::ZERO;
         for _ in 0..5 {
-            let digits = rest.len() - rest.trim_start_matches(|c: char| c.is_ascii_digit()).len();
-            if digits == 0 || digits > 5 {
+            let unit_and_rest = rest.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
+            let number = &rest[..rest.len() - unit_and_rest.len()];
+            let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
+            if !(1..=5).contains(&whole.len()) || !(1..=3).contains(&fraction.len()) {
                 return Err(error());
             }
-            let count: u64 = rest[..digits].parse().map_err(|_| error())?;
-            let unit_and_rest = &rest[digits..];
+            let thousandths: u64 = format!("{whole}{fraction:0<3}").parse().map_err(|_| error())?;
             let (millis, unit) = match unit_and_rest.as_bytes() {
+                [b'm', b's', ..] if number != whole => return Err(error()),
                 [b'm', b's', ..] => (1, 2),
                 [b'd', ..] => (86_400_000, 1),
                 [b'h', ..] => (3_600_000, 1),
@@ -72,7 +74,7 @@ impl FromStr for Duration {
                 [b's', ..] => (1_000, 1),
                 _ => return Err(error()),
             };
-            total += time::Duration::from_millis(count * millis);
+            total += time::Duration::from_millis(thousandths * millis / 1_000);
             rest = &unit_and_rest[unit..];
             if rest.is_empty() {
                 return Ok(Self(total));
@@ -138,6 +140,8 @@ mod tests {
     fn valid_duration_is_parsed_and_formatted() {
         for (text, millis, written) in [
             ("1h30m", 5_400_000, "1h30m"),
+            ("1.5h", 5_400_000, "1h30m"),
+            ("1m0.25s", 60_250, "1m250ms"),
             ("90s", 90_000, "1m30s"),
             ("250ms", 250, "250ms"),
             ("0s", 0, "0s"),
@@ -155,7 +159,22 @@ mod tests {
 
     #[test]
     fn invalid_duration_is_rejected() {
-        for text in ["", "5", "s", "-1s", "1w", "1.5h", "1h 2m", "100000s", "1h1h1h1h1h1h", "５s"] {
+        for text in [
+            "",
+            "5",
+            "s",
+            "-1s",
+            "1w",
+            "1.5ms",
+            ".5s",
+            "1.s",
+            "1.2.3s",
+            "0.0001s",
+            "1h 2m",
+            "100000s",
+            "1h1h1h1h1h1h",
+            "５s",
+        ] {
             assert!(text.parse::<Duration>().is_err(), "{text}");
         }
     }

@@ -20,15 +20,15 @@ pub const MAX_COVERAGE: usize = 16;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Criteria {
-    /// Minimum share of successful cycles, as a decimal such as `"0.95"`. Inconclusive cycles are ignored. If unset, all cycles must
+    /// Minimum share of successful cycles, such as `95%` or `"0.95"`. Inconclusive cycles are ignored. If unset, all cycles must
     /// succeed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 12), regex(pattern = r"^(0(\.[0-9]+)?|1(\.0+)?)$"))]
+    #[schemars(length(max = 12), regex(pattern = r"^(0(\.[0-9]+)?|1(\.0+)?|([0-9]{1,2}(\.[0-9]+)?|100) ?%)$"))]
     pub min_success_rate: Option<String>,
-    /// Confidence with which the verdict must hold, as a decimal such as `"0.95"`. With too few cycles, the run is inconclusive. If unset,
+    /// Confidence with which the verdict must hold, such as `95%` or `"0.95"`. With too few cycles, the run is inconclusive. If unset,
     /// the measured values are compared with `minSuccessRate` and the thresholds of the checks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 12), regex(pattern = r"^0\.[0-9]*[1-9][0-9]*$"))]
+    #[schemars(length(max = 12), regex(pattern = r"^(0\.[0-9]*[1-9][0-9]*|[1-9][0-9]?(\.[0-9]+)? ?%)$"))]
     pub confidence: Option<String>,
     /// Policy for ending the run early. `Never` (default): all cycles run. `WhenSettled`: the run ends when the remaining cycles can't
     /// change the verdict. `Sequential`: the success rate is tested after each cycle, and the run ends as soon as it meets or misses the

@@ -13,6 +13,8 @@ mod control;
 mod doctor;
 mod events;
 mod get;
+#[cfg(test)]
+mod input_tests;
 mod logs;
 mod rbac;
 mod records;

@@ -75,12 +75,22 @@ pub fn from_file(path: &Path) -> Result<Value, CliError> {
     let is_run =
         |value: &Value| value["kind"] == "SoakRun" && value["metadata"].is_object() && value["spec"].is_object();
     match manifests.pop() {
-        Some(manifest) if manifests.is_empty() && is_run(&manifest.value) => Ok(manifest.value),
+        Some(manifest) if manifests.is_empty() && is_run(&manifest.value) => Ok(without_server_fields(manifest.value)),
         _ => Err(CliError::InvalidRun(format!(
             "{} must contain one SoakRun; create other objects with `kubectl create -f`",
             path.display()
         ))),
     }
+}
+
+/// Removes the fields that `kubectl get` prints, but that a new object can't have.
+fn without_server_fields(mut run: Value) -> Value {
+    if let Some(metadata) = run["metadata"].as_object_mut() {
+        for field in ["resourceVersion", "uid", "creationTimestamp", "generation", "managedFields"] {
+            metadata.remove(field);
+        }
+    }
+    run
 }
 
 /// Sets the fields of a run that the user has given as options.

@@ -62,7 +62,10 @@ pub fn validate(manifests: &[Manifest], with_permissions: bool) -> Vec<Checked> 
     let templates = runs::templates(manifests);
     let known = manifests.iter().filter(|it| {
         let has_kind = || schema::kinds().any(|kind| it.value["kind"] == kind);
-        it.value["apiVersion"].as_str().map_or_else(has_kind, |version| version.split('/').next() == Some("soak.dev"))
+        // Other projects can have a kind of the same name, so only a similar group counts as a typing error.
+        let is_ours =
+            |group: &str| group == "soak.dev" || has_kind() && (group.starts_with("soak") || !group.contains('.'));
+        it.value["apiVersion"].as_str().and_then(|version| version.split('/').next()).map_or_else(has_kind, is_ours)
     });
     known
         .map(|manifest| {
@@ -134,10 +137,15 @@ fn check_schedule(object: &Value, templates: &Templates) -> Vec<PlanError> {
         Err(error) => return vec![PlanError::new("spec", error.to_string())],
     };
     let mut problems = Vec::new();
-    if let Err(error) = CronSchedule::parse(&schedule.spec.schedule, schedule.spec.time_zone.as_deref()) {
-        let error = error.to_string();
-        let (path, problem) = error.split_once(": ").unwrap_or(("spec.schedule", &error));
-        problems.push(PlanError::new(path, problem));
+    match CronSchedule::parse(&schedule.spec.schedule, schedule.spec.time_zone.as_deref()) {
+        Ok(parsed) if parsed.next(clock::now()).is_some() => {}
+        Ok(_) => problems
+            .push(PlanError::new("spec.schedule", "the schedule never matches a date; check the day of the month")),
+        Err(error) => {
+            let error = error.to_string();
+            let (path, problem) = error.split_once(": ").unwrap_or(("spec.schedule", &error));
+            problems.push(PlanError::new(path, problem));
+        }
     }
     let run = schedule.run(&schedule.run_name(clock::now()), None);
     problems.extend(

@@ -13,6 +13,8 @@ use serde::{
 use serde_json::Value;
 use serde_saphyr::Spanned;
 
+use super::text;
+
 /// Extensions of the files that are read from a directory.
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 
@@ -116,7 +118,8 @@ impl<'de> Visitor<'de> for NodeVisitor {
     }
 
     fn visit_f64<E>(self, value: f64) -> Result<Node, E> {
-        Ok(Node::Scalar(value.into()))
+        // kubectl sends `10.0` and Helm's `1e+06` as integers.
+        Ok(Node::Scalar(value.to_string().parse::<i64>().map_or_else(|_| value.into(), Value::from)))
     }
 
     fn visit_str<E>(self, value: &str) -> Result<Node, E> {
@@ -160,39 +163,69 @@ pub fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, ManifestError> {
             });
             files.sort();
             for file in files {
-                manifests
-                    .extend(parse(&file.display().to_string(), &fs::read_to_string(&file).map_err(failed(&file))?)?);
+                manifests.extend(parse_bytes(&file, &fs::read(&file).map_err(failed(&file))?)?);
             }
             continue;
         }
-        let mut text = String::new();
+        let mut bytes = Vec::new();
         if path.as_os_str() == "-" {
-            io::stdin().read_to_string(&mut text).map_err(failed(path))?;
+            io::stdin().read_to_end(&mut bytes).map_err(failed(path))?;
         } else {
-            text = fs::read_to_string(path).map_err(failed(path))?;
+            bytes = fs::read(path).map_err(failed(path))?;
         }
-        manifests.extend(parse(&path.display().to_string(), &text)?);
+        manifests.extend(parse_bytes(path, &bytes)?);
     }
     Ok(manifests)
 }
 
-/// Parses YAML documents. Lists become their items, and empty documents are skipped.
+fn parse_bytes(path: &Path, bytes: &[u8]) -> Result<Vec<Manifest>, ManifestError> {
+    let (path, problem) =
+        (path.display().to_string(), "the line is not valid UTF-8; save the file as UTF-8".to_owned());
+    parse(&path, &text::decode(bytes).map_err(|line| ManifestError::Syntax { path: path.clone(), line, problem })?)
+}
+
+/// Parses YAML documents or JSON objects. Lists become their items, and empty documents are skipped.
 pub fn parse(path: &str, text: &str) -> Result<Vec<Manifest>, ManifestError> {
-    // kubectl reads YAML 1.1, in which `yes` is a boolean and `0755` is an octal number.
-    let options = serde_saphyr::options! { with_snippet: false, legacy_octal_numbers: true };
-    let documents: Vec<Spanned<Node>> =
-        serde_saphyr::from_multiple_with_options(text, options).map_err(|error| ManifestError::Syntax {
+    let mut documents = Vec::new();
+    for part in text::separate_json(text) {
+        documents.extend(parse_yaml(&part).map_err(|error| ManifestError::Syntax {
             path: path.to_owned(),
             line: error.location().map_or(1, |location| location.line()),
-            problem: error.to_string(),
-        })?;
+            problem: error.to_string().replace(", set DuplicateKeyPolicy in Options if acceptable", "; remove one"),
+        })?);
+    }
     let mut manifests = Vec::new();
     for (index, document) in documents.into_iter().enumerate() {
         for node in flatten(document) {
-            manifests.push(Manifest { path: path.to_owned(), document: index + 1, value: node.value.to_json(), node });
+            let mut value = node.value.to_json();
+            // The API server reads null in these maps as an empty string.
+            for map in ["/metadata/labels", "/metadata/annotations"] {
+                let values = value.pointer_mut(map).and_then(Value::as_object_mut).into_iter().flatten();
+                values.filter(|(_, it)| it.is_null()).for_each(|(_, it)| *it = "".into());
+            }
+            manifests.push(Manifest { path: path.to_owned(), document: index + 1, value, node });
         }
     }
     Ok(manifests)
+}
+
+/// Parses YAML 1.1 as kubectl does: `yes` is a boolean, `0755` is an octal number, and a comment can touch a quote.
+fn parse_yaml(text: &str) -> Result<Vec<Spanned<Node>>, serde_saphyr::Error> {
+    let mut text = text.to_owned();
+    let mut comments = text.matches('#').count();
+    loop {
+        let budget = serde_saphyr::budget! { enforce_alias_anchor_ratio: false };
+        let options = serde_saphyr::options! { with_snippet: false, legacy_octal_numbers: true, budget: budget };
+        let result = serde_saphyr::from_multiple_with_options(&text, options);
+        let touching = result.as_ref().err().filter(|it| it.to_string().contains("comments must be separated"));
+        match touching
+            .and_then(serde_saphyr::Error::location)
+            .and_then(|at| text::insert_space(&text, at.line(), at.column()))
+        {
+            Some(separated) if comments > 0 => (text, comments) = (separated, comments - 1),
+            _ => return result,
+        }
+    }
 }
 
 /// Returns the items of a list, such as the output of `kubectl get soakruns -o yaml`.

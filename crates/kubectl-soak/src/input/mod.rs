@@ -6,3 +6,4 @@ pub(crate) mod manifest;
 pub(crate) mod parameters;
 pub(crate) mod runs;
 pub(crate) mod schema;
+mod text;

@@ -22,7 +22,10 @@ pub fn templates(manifests: &[Manifest]) -> Templates {
 }
 
 pub fn parse<T: DeserializeOwned>(spec: &Value) -> Result<T, PlanError> {
-    serde_json::from_value(spec.clone()).map_err(|error| PlanError::new("spec", error.to_string()))
+    serde_path_to_error::deserialize(spec).map_err(|error| {
+        let path = if error.path().iter().len() == 0 { "spec".to_owned() } else { format!("spec.{}", error.path()) };
+        PlanError::new(path, error.inner().to_string())
+    })
 }
 
 /// Parses the spec of a run. Returns `None` without its template, because some of its fields are unknown.

@@ -11,6 +11,9 @@ use serde_json::{Value, json};
 use soak_expr::{Condition, Scope, VariableNames};
 use soak_plan::PlanError;
 
+/// Times that the API server accepts.
+const TIME: &str = "^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt][0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]+)?([Zz]|[-+][0-9]{2}:[0-9]{2})$";
+
 /// Schemas by kind.
 static SCHEMAS: LazyLock<BTreeMap<String, Schema>> = LazyLock::new(|| {
     let crds = soak_api::crds().into_iter();
@@ -24,7 +27,8 @@ static SCHEMAS: LazyLock<BTreeMap<String, Schema>> = LazyLock::new(|| {
 
 /// Fields that all objects have. The CRDs don't describe them.
 fn object_fields() -> Value {
-    let strings = json!({"type": "object", "additionalProperties": {"type": "string"}});
+    let key = json!({"pattern": "^([-A-Za-z0-9.]{1,253}/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$"});
+    let strings = json!({"type": "object", "propertyNames": key, "additionalProperties": {"type": "string"}});
     let label = "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$";
     json!({
         "apiVersion": {"type": "string", "enum": ["soak.dev/v1alpha1"]},
@@ -36,7 +40,7 @@ fn object_fields() -> Value {
                 "name": {"type": "string", "maxLength": 253},
                 "generateName": {"type": "string", "maxLength": 253},
                 "namespace": {"type": "string", "maxLength": 63},
-                "labels": {"type": "object", "additionalProperties": {"type": "string", "maxLength": 63, "pattern": label}},
+                "labels": {"type": "object", "propertyNames": key, "additionalProperties": {"type": "string", "maxLength": 63, "pattern": label}},
                 "annotations": strings,
                 "finalizers": {"type": "array", "items": {"type": "string"}},
                 "ownerReferences": {"type": "array", "items": {"type": "object"}},
@@ -79,6 +83,9 @@ fn convert(schema: &mut Value) {
     let Value::Object(keywords) = schema else { return };
     if keywords.contains_key("properties") && !keywords.contains_key("x-kubernetes-preserve-unknown-fields") {
         keywords.entry("additionalProperties").or_insert_with(|| false.into());
+    }
+    if keywords.get("format").is_some_and(|format| format == "date-time") {
+        keywords.insert("pattern".into(), TIME.into());
     }
     if keywords.contains_key("x-kubernetes-int-or-string") {
         keywords.insert("type".into(), json!(["integer", "string"]));
@@ -229,7 +236,27 @@ fn describe(schema: &Value, error: &ValidationError<'_>) -> Vec<PlanError> {
         let values = values.as_array().map_or_else(|| vec![values], |values| values.iter().collect());
         values.iter().map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned)).collect::<Vec<_>>()
     };
+    let field = keyword.rsplit_once('/').and_then(|(parent, _)| schema.pointer(parent)).unwrap_or(&Value::Null);
+    let value = &**error.instance();
     let problem = match error.kind() {
+        ValidationErrorKind::Type { .. }
+            if value.is_number() && field.to_string().contains("must be a duration") && accepted == "string" =>
+        {
+            format!("{value} has no unit; write a duration such as {value}s or {value}m")
+        }
+        ValidationErrorKind::Type { .. } if accepted == "string" && (value.is_number() || value.is_boolean()) => {
+            format!("must have the type string; write \"{value}\" in quotes")
+        }
+        ValidationErrorKind::Pattern { pattern } if pattern == TIME => {
+            "must be a time with its zone, such as 2027-01-31T22:00:00Z or 2027-01-31T23:00:00+01:00".to_owned()
+        }
+        ValidationErrorKind::Pattern { pattern } if pattern.contains(" ?%") => {
+            "must be a percentage such as 95%, or a decimal such as \"0.95\"".to_owned()
+        }
+        ValidationErrorKind::PropertyNames { error } => format!(
+            "the key {} must have at most 63 letters, digits, `-`, `_` and `.`, after an optional prefix such as example.com/",
+            error.instance()
+        ),
         ValidationErrorKind::AdditionalProperties { unexpected } => {
             let parent = keyword.rsplit_once('/').map_or("", |(parent, _)| parent);
             let known = schema.pointer(parent).and_then(|parent| parent["properties"].as_object());
@@ -311,10 +338,7 @@ mod tests {
             (json!({"duration": "soon"}), "spec.duration: must be a duration in days, "),
             (json!({"duration": "0s"}), "spec.duration: must be longer than 0s"),
             (json!({"suspendedTimePolicy": "Pause"}), "spec.suspendedTimePolicy: must be one of "),
-            (
-                json!({"criteria": {"minSuccessRate": "95 %"}}),
-                "spec.criteria.minSuccessRate: must match the regular expression ^(0",
-            ),
+            (json!({"criteria": {"minSuccessRate": "95"}}), "spec.criteria.minSuccessRate: must be a percentage"),
             (json!({"roles": {"primary": "hub"}}), "spec: each role must name one of spec.clusters"),
             (json!({"phases": []}), "spec: phases or templateRef is required"),
             (step(json!({"name": "s"})), "spec.phases[0].steps[0]: a step must have exactly one of pod, "),
@@ -343,6 +367,9 @@ mod tests {
         assert_eq!(check(json!({})), "metadata.name: is required");
         assert!(check(json!({"name": "A_b"})).starts_with("metadata: name must consist of lowercase letters"));
         assert_eq!(check(json!({"name": "a".repeat(51)})), ": metadata.name must have at most 50 characters");
-        assert_eq!(check(json!({"name": "a", "labels": {"a": 1}})), "metadata.labels.a: must have the type string");
+        assert_eq!(
+            check(json!({"name": "a", "labels": {"a": 1}})),
+            r#"metadata.labels.a: must have the type string; write "1" in quotes"#
+        );
     }
 }

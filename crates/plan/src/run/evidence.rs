@@ -13,13 +13,17 @@ use soak_api::spec::{
 };
 use soak_expr::{VariableNames, check_json};
 
-/// Returns the pods in `spec.evidence` and those of `podLogs` monitors, each with the path of its field.
+/// Returns the pods in `spec.evidence` and those of `podLogs` monitors, each with the path of its field. Also checks the snapshots.
 pub(super) fn parse(
     spec: Option<&EvidenceSpec>,
+    snapshots: &[SnapshotSelection],
     monitors: &[MonitorPlan],
     clusters: &ClusterPlans,
     names: &KnownNames<'_>,
 ) -> Result<Vec<(String, PodSelection)>, PlanError> {
+    for (index, snapshot) in snapshots.iter().enumerate() {
+        check_cluster(snapshot.cluster.as_deref(), clusters, &format!("spec.snapshots[{index}]"))?;
+    }
     let mut all = Vec::new();
     for (index, pods) in spec.iter().flat_map(|spec| &spec.pods).enumerate() {
         let path = format!("spec.evidence.pods[{index}]");
@@ -39,11 +43,6 @@ pub(super) fn parse(
         }
     }
     Ok(all)
-}
-
-pub(super) fn check_snapshots(snapshots: &[SnapshotSelection], clusters: &ClusterPlans) -> Result<(), PlanError> {
-    let mut all = snapshots.iter().enumerate();
-    all.try_for_each(|(index, it)| check_cluster(it.cluster.as_deref(), clusters, &format!("spec.snapshots[{index}]")))
 }
 
 fn check_cluster(name: Option<&str>, clusters: &ClusterPlans, path: &str) -> Result<(), PlanError> {

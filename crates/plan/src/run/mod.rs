@@ -193,8 +193,7 @@ impl Plan {
         let loads = loads::collect(&run_loads, all.clone())?;
         let criteria = CriteriaPlan::parse(spec, coverage, &phases, &loads, &mut monitors)?;
         notifications::check(notifications.as_ref(), &names)?;
-        let evidence = evidence::parse(evidence.as_ref(), &monitors, &clusters, &names)?;
-        evidence::check_snapshots(snapshots, &clusters)?;
+        let evidence = evidence::parse(evidence.as_ref(), snapshots, &monitors, &clusters, &names)?;
         let memory = tree_bytes(&serde_json::to_vec(spec).unwrap_or_default())
             + copied_bytes
             + STEP_STATUS_BYTES * steps
@@ -425,8 +424,13 @@ fn parse_retry(retry: &Retry, path: &str, names: &references::KnownNames) -> Res
 
 fn parse_fraction(text: Option<&str>, path: &str) -> Result<Option<f64>, PlanError> {
     text.map(|text| {
-        text.parse::<f64>().ok().filter(|value| (0.0..=1.0).contains(value)).ok_or_else(|| {
-            PlanError::new(path, format!("must be a decimal from 0 to 1, such as \"0.95\", but is `{text}`"))
+        // With an exponent, 99.9% is exactly the same number as 0.999.
+        let decimal = text.strip_suffix('%').map_or_else(|| text.to_owned(), |it| format!("{}e-2", it.trim_end()));
+        decimal.parse::<f64>().ok().filter(|value| (0.0..=1.0).contains(value)).ok_or_else(|| {
+            PlanError::new(
+                path,
+                format!("must be a decimal from 0 to 1, such as \"0.95\", or a percentage, but is `{text}`"),
+            )
         })
     })
     .transpose()

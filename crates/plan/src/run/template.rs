@@ -320,7 +320,7 @@ fn parse_number(type_: ParameterType, value: &str) -> Result<Option<f64>, &'stat
         ParameterType::Duration => value
             .parse::<Duration>()
             .map(|it| Some(it.as_std().as_secs_f64()))
-            .map_err(|_| "a duration such as 1d12h, 90s or 250ms"),
+            .map_err(|_| "a duration such as 1d12h, 1.5h, 90s or 250ms"),
     }
 }
 
@@ -464,7 +464,7 @@ mod tests {
             ("cycles", "must be a whole number, but is `x`"),
             (
                 "cooldown",
-                "must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms, but is `x`",
+                "must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms, but is `x`",
             ),
             ("roleSwapPolicy", "must be one of Never, AfterSuccess, AfterEveryCycle, but is `x`"),
         ] {

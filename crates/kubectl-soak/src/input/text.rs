@@ -1,0 +1,50 @@
+//! Text of files as editors, shells and other programs save it.
+
+use std::borrow::Cow;
+
+use serde::de::IgnoredAny;
+
+/// Decodes UTF-8, or UTF-16 with a byte order mark. Other encodings are accepted in comments, where they change no value.
+///
+/// # Errors
+///
+/// Returns the number of the first line that can't be decoded.
+pub(super) fn decode(bytes: &[u8]) -> Result<String, u64> {
+    let (text, encoding, has_errors) = encoding_rs::UTF_8.decode(bytes);
+    let is_in_value = |line: &str| {
+        let before = line.split_once(char::REPLACEMENT_CHARACTER).map(|(before, _)| before.trim_start());
+        before.is_some_and(|it| !it.starts_with('#') && (!it.contains(" #") || it.contains(['"', '\''])))
+    };
+    let is_utf8 = encoding == encoding_rs::UTF_8;
+    match (1..).zip(text.lines()).find(|(_, line)| has_errors && (is_in_value(line) || !is_utf8)) {
+        Some((number, _)) => Err(number),
+        // Each file that was joined with others keeps its mark.
+        None => Ok(text.replace("\n\u{feff}", "\n")),
+    }
+}
+
+/// Turns consecutive JSON objects, as jq prints them, into YAML documents. No line changes its number.
+pub(super) fn separate_json(text: &str) -> Vec<Cow<'_, str>> {
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    let (mut documents, mut start) = (Vec::new(), 0);
+    while text.trim_start().starts_with('{') {
+        match values.next() {
+            Some(Ok(_)) => {
+                let end = values.byte_offset();
+                documents.push(("\n".repeat(text[..start].matches('\n').count()) + &text[start..end]).into());
+                start = end;
+            }
+            Some(Err(_)) => break,
+            None => return documents,
+        }
+    }
+    vec![text.into()]
+}
+
+/// Inserts a space before a character, which is given by its line and column from 1.
+pub(super) fn insert_space(text: &str, line: u64, column: u64) -> Option<String> {
+    let [line, column] = [line, column].map(|number| usize::try_from(number).ok()?.checked_sub(1));
+    let start: usize = text.split_inclusive('\n').take(line?).map(str::len).sum();
+    let at = start + text[start..].char_indices().nth(column?)?.0;
+    Some(format!("{} {}", &text[..at], &text[at..]))
+}
