@@ -230,6 +230,9 @@ spec:
                       description: Fault that deletes pods. Their controllers create new ones.
                       nullable: true
                       properties:
+                        evict:
+                          description: Whether to evict the pods, as `kubectl drain` does. The fault then waits for up to a minute while a `PodDisruptionBudget` blocks it. A deletion ignores the budget.
+                          type: boolean
                         force:
                           description: Whether to delete the pods immediately, as `kubectl delete --force` does. Must not be set together with `gracePeriod`.
                           type: boolean
@@ -239,15 +242,15 @@ spec:
                           nullable: true
                           type: string
                           x-kubernetes-validations:
-                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                            rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                            rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                       type: object
                     process:
                       description: Fault that pauses the processes of a container or sends them a signal. Requires a helper pod on the node.
                       nullable: true
                       properties:
                         container:
-                          description: Name of the container. Defaults to the first container of the pod.
+                          description: Name of the container. Defaults to the one that `kubectl exec` uses, but skips the proxy of a service mesh.
                           maxLength: 63
                           minLength: 1
                           nullable: true
@@ -347,6 +350,13 @@ spec:
                           minLength: 1
                           nullable: true
                           type: string
+                        groupBy:
+                          description: Place of a pod.
+                          enum:
+                          - Node
+                          - Zone
+                          nullable: true
+                          type: string
                         kind:
                           description: Kind of the objects, such as `StatefulSet`. Required for `delete`, `scale` and `patch` faults. Other faults affect only pods or nodes.
                           maxLength: 63
@@ -375,6 +385,64 @@ spec:
                           description: HTTP request that is sent for each object. Only objects whose response meets the condition are selected, for example the leader of a database.
                           nullable: true
                           properties:
+                            auth:
+                              description: Credentials from a Secret, which the service account must be able to read.
+                              nullable: true
+                              properties:
+                                basic:
+                                  description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                                  nullable: true
+                                  properties:
+                                    secretName:
+                                      description: Name of the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - secretName
+                                  type: object
+                                bearerToken:
+                                  description: Secret with a bearer token.
+                                  nullable: true
+                                  properties:
+                                    configMapKeyRef:
+                                      description: Key of a ConfigMap.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                    secretKeyRef:
+                                      description: Key of a Secret.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                  type: object
+                              type: object
                             body:
                               description: Body of the request. It can contain expressions on `object`.
                               maxLength: 16384
@@ -383,7 +451,7 @@ spec:
                             headers:
                               description: HTTP headers of the request.
                               items:
-                                description: HTTP header.
+                                description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                                 properties:
                                   name:
                                     description: Name of the header.
@@ -393,10 +461,51 @@ spec:
                                   value:
                                     description: Value of the header.
                                     maxLength: 4096
+                                    nullable: true
                                     type: string
+                                  valueFrom:
+                                    description: Secret or ConfigMap with the value of the header.
+                                    nullable: true
+                                    properties:
+                                      configMapKeyRef:
+                                        description: Key of a ConfigMap.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                      secretKeyRef:
+                                        description: Key of a Secret.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                    type: object
                                 required:
                                 - name
-                                - value
                                 type: object
                               maxItems: 16
                               type: array
@@ -413,6 +522,78 @@ spec:
                               maxLength: 4096
                               minLength: 1
                               type: string
+                            tls:
+                              description: Certificates for a URL with the scheme `https`.
+                              nullable: true
+                              properties:
+                                caBundle:
+                                  description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                                  maxLength: 65536
+                                  nullable: true
+                                  type: string
+                                caBundleFrom:
+                                  description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                                  nullable: true
+                                  properties:
+                                    configMapKeyRef:
+                                      description: Key of a ConfigMap.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                    secretKeyRef:
+                                      description: Key of a Secret.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                  type: object
+                                clientCertificate:
+                                  description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                                  nullable: true
+                                  properties:
+                                    secretName:
+                                      description: Name of the Secret.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - secretName
+                                  type: object
+                                insecureSkipVerify:
+                                  description: Whether to accept any certificate of the server, such as a self-signed one.
+                                  type: boolean
+                                serverName:
+                                  description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                                  maxLength: 253
+                                  minLength: 1
+                                  nullable: true
+                                  type: string
+                              type: object
                             url:
                               description: URL of the request. It can contain expressions on `object`, such as `http://${object.status.podIP}:2379/health`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`.
                               maxLength: 2048
@@ -564,8 +745,8 @@ spec:
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                  rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                 - message: must be longer than 0s
                   rule: self.matches('[1-9]')
               effect:
@@ -605,6 +786,64 @@ spec:
                     description: HTTP request whose response shows the effect. It is repeated every 500ms. Without a response, `response.status` is 0.
                     nullable: true
                     properties:
+                      auth:
+                        description: Credentials from a Secret, which the service account must be able to read.
+                        nullable: true
+                        properties:
+                          basic:
+                            description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                            nullable: true
+                            properties:
+                              secretName:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - secretName
+                            type: object
+                          bearerToken:
+                            description: Secret with a bearer token.
+                            nullable: true
+                            properties:
+                              configMapKeyRef:
+                                description: Key of a ConfigMap.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                              secretKeyRef:
+                                description: Key of a Secret.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                            type: object
+                        type: object
                       body:
                         description: Body of the request. It can contain expressions on `object`.
                         maxLength: 16384
@@ -613,7 +852,7 @@ spec:
                       headers:
                         description: HTTP headers of the request.
                         items:
-                          description: HTTP header.
+                          description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                           properties:
                             name:
                               description: Name of the header.
@@ -623,10 +862,51 @@ spec:
                             value:
                               description: Value of the header.
                               maxLength: 4096
+                              nullable: true
                               type: string
+                            valueFrom:
+                              description: Secret or ConfigMap with the value of the header.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
                           required:
                           - name
-                          - value
                           type: object
                         maxItems: 16
                         type: array
@@ -643,6 +923,78 @@ spec:
                         maxLength: 4096
                         minLength: 1
                         type: string
+                      tls:
+                        description: Certificates for a URL with the scheme `https`.
+                        nullable: true
+                        properties:
+                          caBundle:
+                            description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                            maxLength: 65536
+                            nullable: true
+                            type: string
+                          caBundleFrom:
+                            description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                            nullable: true
+                            properties:
+                              configMapKeyRef:
+                                description: Key of a ConfigMap.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                              secretKeyRef:
+                                description: Key of a Secret.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                            type: object
+                          clientCertificate:
+                            description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                            nullable: true
+                            properties:
+                              secretName:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - secretName
+                            type: object
+                          insecureSkipVerify:
+                            description: Whether to accept any certificate of the server, such as a self-signed one.
+                            type: boolean
+                          serverName:
+                            description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                        type: object
                       url:
                         description: URL of the request. It can contain expressions on `object`, such as `http://${object.status.podIP}:2379/health`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`.
                         maxLength: 2048
@@ -664,12 +1016,42 @@ spec:
                     nullable: true
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                      rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                      rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                 type: object
                 x-kubernetes-validations:
                 - message: either probe or both objectRef and successCondition are required
                   rule: has(self.objectRef) == has(self.successCondition) && (has(self.objectRef) || has(self.probe))
+              forbiddenTimes:
+                description: Times in which the fault must not start. An injection that is due then ends as `Skipped`. A fault that is already active continues.
+                items:
+                  description: Time of day that repeats each week.
+                  properties:
+                    days:
+                      description: Days on which the time starts, such as `Fri` or `Saturday`. Defaults to all days.
+                      items:
+                        maxLength: 9
+                        type: string
+                      maxItems: 7
+                      type: array
+                    from:
+                      description: Start, such as `"09:00"`. Defaults to midnight.
+                      maxLength: 5
+                      nullable: true
+                      type: string
+                    timeZone:
+                      description: IANA time zone, such as `Europe/Berlin`. Defaults to UTC.
+                      maxLength: 64
+                      nullable: true
+                      type: string
+                    until:
+                      description: End, which is on the next day unless it is later than `from`. Defaults to midnight.
+                      maxLength: 5
+                      nullable: true
+                      type: string
+                  type: object
+                maxItems: 16
+                type: array
               kubeconfigSecretRef:
                 description: Secret with the kubeconfig of the cluster on which the fault is injected. The service account needs permission to read the Secret, and the user of the kubeconfig needs the permissions for the fault. Defaults to the operator's cluster.
                 nullable: true
@@ -840,6 +1222,9 @@ spec:
                 description: Fault that deletes pods. Their controllers create new ones.
                 nullable: true
                 properties:
+                  evict:
+                    description: Whether to evict the pods, as `kubectl drain` does. The fault then waits for up to a minute while a `PodDisruptionBudget` blocks it. A deletion ignores the budget.
+                    type: boolean
                   force:
                     description: Whether to delete the pods immediately, as `kubectl delete --force` does. Must not be set together with `gracePeriod`.
                     type: boolean
@@ -849,15 +1234,15 @@ spec:
                     nullable: true
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                      rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                      rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                 type: object
               process:
                 description: Fault that pauses the processes of a container or sends them a signal. Requires a helper pod on the node.
                 nullable: true
                 properties:
                   container:
-                    description: Name of the container. Defaults to the first container of the pod.
+                    description: Name of the container. Defaults to the one that `kubectl exec` uses, but skips the proxy of a service mesh.
                     maxLength: 63
                     minLength: 1
                     nullable: true
@@ -913,6 +1298,64 @@ spec:
                     description: HTTP request that succeeds if the system is healthy. It is repeated every 500ms until it succeeds. If the URL is that of a Service, another replica can respond before the target has recovered.
                     nullable: true
                     properties:
+                      auth:
+                        description: Credentials from a Secret, which the service account must be able to read.
+                        nullable: true
+                        properties:
+                          basic:
+                            description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                            nullable: true
+                            properties:
+                              secretName:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - secretName
+                            type: object
+                          bearerToken:
+                            description: Secret with a bearer token.
+                            nullable: true
+                            properties:
+                              configMapKeyRef:
+                                description: Key of a ConfigMap.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                              secretKeyRef:
+                                description: Key of a Secret.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                            type: object
+                        type: object
                       body:
                         description: Body of the request. It can contain expressions on `object`.
                         maxLength: 16384
@@ -921,7 +1364,7 @@ spec:
                       headers:
                         description: HTTP headers of the request.
                         items:
-                          description: HTTP header.
+                          description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                           properties:
                             name:
                               description: Name of the header.
@@ -931,10 +1374,51 @@ spec:
                             value:
                               description: Value of the header.
                               maxLength: 4096
+                              nullable: true
                               type: string
+                            valueFrom:
+                              description: Secret or ConfigMap with the value of the header.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
                           required:
                           - name
-                          - value
                           type: object
                         maxItems: 16
                         type: array
@@ -951,6 +1435,78 @@ spec:
                         maxLength: 4096
                         minLength: 1
                         type: string
+                      tls:
+                        description: Certificates for a URL with the scheme `https`.
+                        nullable: true
+                        properties:
+                          caBundle:
+                            description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                            maxLength: 65536
+                            nullable: true
+                            type: string
+                          caBundleFrom:
+                            description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                            nullable: true
+                            properties:
+                              configMapKeyRef:
+                                description: Key of a ConfigMap.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                              secretKeyRef:
+                                description: Key of a Secret.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                            type: object
+                          clientCertificate:
+                            description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                            nullable: true
+                            properties:
+                              secretName:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - secretName
+                            type: object
+                          insecureSkipVerify:
+                            description: Whether to accept any certificate of the server, such as a self-signed one.
+                            type: boolean
+                          serverName:
+                            description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                        type: object
                       url:
                         description: URL of the request. It can contain expressions on `object`, such as `http://${object.status.podIP}:2379/health`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`.
                         maxLength: 2048
@@ -972,8 +1528,8 @@ spec:
                     nullable: true
                     type: string
                     x-kubernetes-validations:
-                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                      rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                      rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                 type: object
                 x-kubernetes-validations:
                 - message: either probe or both objectRef and successCondition are required
@@ -1035,8 +1591,8 @@ spec:
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                  rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
               stress:
                 description: Fault that uses CPU, memory or disk on the node of a pod.
                 nullable: true
@@ -1083,6 +1639,13 @@ spec:
                     minLength: 1
                     nullable: true
                     type: string
+                  groupBy:
+                    description: Place of a pod.
+                    enum:
+                    - Node
+                    - Zone
+                    nullable: true
+                    type: string
                   kind:
                     description: Kind of the objects, such as `StatefulSet`. Required for `delete`, `scale` and `patch` faults. Other faults affect only pods or nodes.
                     maxLength: 63
@@ -1111,6 +1674,64 @@ spec:
                     description: HTTP request that is sent for each object. Only objects whose response meets the condition are selected, for example the leader of a database.
                     nullable: true
                     properties:
+                      auth:
+                        description: Credentials from a Secret, which the service account must be able to read.
+                        nullable: true
+                        properties:
+                          basic:
+                            description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                            nullable: true
+                            properties:
+                              secretName:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - secretName
+                            type: object
+                          bearerToken:
+                            description: Secret with a bearer token.
+                            nullable: true
+                            properties:
+                              configMapKeyRef:
+                                description: Key of a ConfigMap.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                              secretKeyRef:
+                                description: Key of a Secret.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                            type: object
+                        type: object
                       body:
                         description: Body of the request. It can contain expressions on `object`.
                         maxLength: 16384
@@ -1119,7 +1740,7 @@ spec:
                       headers:
                         description: HTTP headers of the request.
                         items:
-                          description: HTTP header.
+                          description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                           properties:
                             name:
                               description: Name of the header.
@@ -1129,10 +1750,51 @@ spec:
                             value:
                               description: Value of the header.
                               maxLength: 4096
+                              nullable: true
                               type: string
+                            valueFrom:
+                              description: Secret or ConfigMap with the value of the header.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
                           required:
                           - name
-                          - value
                           type: object
                         maxItems: 16
                         type: array
@@ -1149,6 +1811,78 @@ spec:
                         maxLength: 4096
                         minLength: 1
                         type: string
+                      tls:
+                        description: Certificates for a URL with the scheme `https`.
+                        nullable: true
+                        properties:
+                          caBundle:
+                            description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                            maxLength: 65536
+                            nullable: true
+                            type: string
+                          caBundleFrom:
+                            description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                            nullable: true
+                            properties:
+                              configMapKeyRef:
+                                description: Key of a ConfigMap.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                              secretKeyRef:
+                                description: Key of a Secret.
+                                nullable: true
+                                properties:
+                                  key:
+                                    description: Key in the data of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    description: Name of the object.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - key
+                                - name
+                                type: object
+                            type: object
+                          clientCertificate:
+                            description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                            nullable: true
+                            properties:
+                              secretName:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - secretName
+                            type: object
+                          insecureSkipVerify:
+                            description: Whether to accept any certificate of the server, such as a self-signed one.
+                            type: boolean
+                          serverName:
+                            description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                        type: object
                       url:
                         description: URL of the request. It can contain expressions on `object`, such as `http://${object.status.podIP}:2379/health`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`.
                         maxLength: 2048
@@ -1264,8 +1998,8 @@ spec:
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                  rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
             required:
             - serviceAccountName
             type: object

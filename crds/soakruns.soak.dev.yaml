@@ -215,6 +215,64 @@ spec:
                       description: HTTP request that the operator sends.
                       nullable: true
                       properties:
+                        auth:
+                          description: Credentials from a Secret, which the service account must be able to read.
+                          nullable: true
+                          properties:
+                            basic:
+                              description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            bearerToken:
+                              description: Secret with a bearer token.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                          type: object
                         body:
                           description: Body of the request.
                           maxLength: 65536
@@ -233,7 +291,7 @@ spec:
                         headers:
                           description: HTTP headers of the request.
                           items:
-                            description: HTTP header.
+                            description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                             properties:
                               name:
                                 description: Name of the header.
@@ -243,10 +301,51 @@ spec:
                               value:
                                 description: Value of the header.
                                 maxLength: 4096
+                                nullable: true
                                 type: string
+                              valueFrom:
+                                description: Secret or ConfigMap with the value of the header.
+                                nullable: true
+                                properties:
+                                  configMapKeyRef:
+                                    description: Key of a ConfigMap.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                  secretKeyRef:
+                                    description: Key of a Secret.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                type: object
                             required:
                             - name
-                            - value
                             type: object
                           maxItems: 32
                           type: array
@@ -298,6 +397,78 @@ spec:
                           minLength: 1
                           nullable: true
                           type: string
+                        tls:
+                          description: Certificates for a URL with the scheme `https`.
+                          nullable: true
+                          properties:
+                            caBundle:
+                              description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                              maxLength: 65536
+                              nullable: true
+                              type: string
+                            caBundleFrom:
+                              description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                            clientCertificate:
+                              description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            insecureSkipVerify:
+                              description: Whether to accept any certificate of the server, such as a self-signed one.
+                              type: boolean
+                            serverName:
+                              description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                          type: object
                         url:
                           description: URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
                           maxLength: 2048
@@ -568,6 +739,64 @@ spec:
                             description: HTTP request that the operator sends.
                             nullable: true
                             properties:
+                              auth:
+                                description: Credentials from a Secret, which the service account must be able to read.
+                                nullable: true
+                                properties:
+                                  basic:
+                                    description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                                    nullable: true
+                                    properties:
+                                      secretName:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - secretName
+                                    type: object
+                                  bearerToken:
+                                    description: Secret with a bearer token.
+                                    nullable: true
+                                    properties:
+                                      configMapKeyRef:
+                                        description: Key of a ConfigMap.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                      secretKeyRef:
+                                        description: Key of a Secret.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                    type: object
+                                type: object
                               body:
                                 description: Body of the request.
                                 maxLength: 65536
@@ -586,7 +815,7 @@ spec:
                               headers:
                                 description: HTTP headers of the request.
                                 items:
-                                  description: HTTP header.
+                                  description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                                   properties:
                                     name:
                                       description: Name of the header.
@@ -596,10 +825,51 @@ spec:
                                     value:
                                       description: Value of the header.
                                       maxLength: 4096
+                                      nullable: true
                                       type: string
+                                    valueFrom:
+                                      description: Secret or ConfigMap with the value of the header.
+                                      nullable: true
+                                      properties:
+                                        configMapKeyRef:
+                                          description: Key of a ConfigMap.
+                                          nullable: true
+                                          properties:
+                                            key:
+                                              description: Key in the data of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                            name:
+                                              description: Name of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                          required:
+                                          - key
+                                          - name
+                                          type: object
+                                        secretKeyRef:
+                                          description: Key of a Secret.
+                                          nullable: true
+                                          properties:
+                                            key:
+                                              description: Key in the data of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                            name:
+                                              description: Name of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                          required:
+                                          - key
+                                          - name
+                                          type: object
+                                      type: object
                                   required:
                                   - name
-                                  - value
                                   type: object
                                 maxItems: 32
                                 type: array
@@ -651,6 +921,78 @@ spec:
                                 minLength: 1
                                 nullable: true
                                 type: string
+                              tls:
+                                description: Certificates for a URL with the scheme `https`.
+                                nullable: true
+                                properties:
+                                  caBundle:
+                                    description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                                    maxLength: 65536
+                                    nullable: true
+                                    type: string
+                                  caBundleFrom:
+                                    description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                                    nullable: true
+                                    properties:
+                                      configMapKeyRef:
+                                        description: Key of a ConfigMap.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                      secretKeyRef:
+                                        description: Key of a Secret.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                    type: object
+                                  clientCertificate:
+                                    description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                                    nullable: true
+                                    properties:
+                                      secretName:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - secretName
+                                    type: object
+                                  insecureSkipVerify:
+                                    description: Whether to accept any certificate of the server, such as a self-signed one.
+                                    type: boolean
+                                  serverName:
+                                    description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                                    maxLength: 253
+                                    minLength: 1
+                                    nullable: true
+                                    type: string
+                                type: object
                               url:
                                 description: URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
                                 maxLength: 2048
@@ -1686,10 +2028,10 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                   confidence:
-                    description: Confidence with which the verdict must hold, as a decimal such as `"0.95"`. With too few cycles, the run is inconclusive. If unset, the measured values are compared with `minSuccessRate` and the thresholds of the checks.
+                    description: Confidence with which the verdict must hold, such as `95%` or `"0.95"`. With too few cycles, the run is inconclusive. If unset, the measured values are compared with `minSuccessRate` and the thresholds of the checks.
                     maxLength: 12
                     nullable: true
-                    pattern: ^0\.[0-9]*[1-9][0-9]*$
+                    pattern: ^(0\.[0-9]*[1-9][0-9]*|[1-9][0-9]?(\.[0-9]+)? ?%)$
                     type: string
                   coverage:
                     description: Situations that the run must have tested. If one occurred too rarely, the run is inconclusive.
@@ -1730,10 +2072,10 @@ spec:
                     - Sequential
                     type: string
                   minSuccessRate:
-                    description: Minimum share of successful cycles, as a decimal such as `"0.95"`. Inconclusive cycles are ignored. If unset, all cycles must succeed.
+                    description: Minimum share of successful cycles, such as `95%` or `"0.95"`. Inconclusive cycles are ignored. If unset, all cycles must succeed.
                     maxLength: 12
                     nullable: true
-                    pattern: ^(0(\.[0-9]+)?|1(\.0+)?)$
+                    pattern: ^(0(\.[0-9]+)?|1(\.0+)?|([0-9]{1,2}(\.[0-9]+)?|100) ?%)$
                     type: string
                 type: object
               cycleTimeout:
@@ -2639,6 +2981,64 @@ spec:
                       description: HTTP request whose response is monitored. If `alerts` is unset, the alert `Unavailable` fires if there is no response, or if its status is 400 or higher.
                       nullable: true
                       properties:
+                        auth:
+                          description: Credentials from a Secret, which the service account must be able to read.
+                          nullable: true
+                          properties:
+                            basic:
+                              description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            bearerToken:
+                              description: Secret with a bearer token.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                          type: object
                         caBundle:
                           description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                           maxLength: 65536
@@ -2647,7 +3047,7 @@ spec:
                         headers:
                           description: HTTP headers of the request.
                           items:
-                            description: HTTP header.
+                            description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                             properties:
                               name:
                                 description: Name of the header.
@@ -2657,10 +3057,51 @@ spec:
                               value:
                                 description: Value of the header.
                                 maxLength: 4096
+                                nullable: true
                                 type: string
+                              valueFrom:
+                                description: Secret or ConfigMap with the value of the header.
+                                nullable: true
+                                properties:
+                                  configMapKeyRef:
+                                    description: Key of a ConfigMap.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                  secretKeyRef:
+                                    description: Key of a Secret.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                type: object
                             required:
                             - name
-                            - value
                             type: object
                           maxItems: 16
                           type: array
@@ -2700,6 +3141,78 @@ spec:
                           required:
                           - name
                           - port
+                          type: object
+                        tls:
+                          description: Certificates for a URL with the scheme `https`.
+                          nullable: true
+                          properties:
+                            caBundle:
+                              description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                              maxLength: 65536
+                              nullable: true
+                              type: string
+                            caBundleFrom:
+                              description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                            clientCertificate:
+                              description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            insecureSkipVerify:
+                              description: Whether to accept any certificate of the server, such as a self-signed one.
+                              type: boolean
+                            serverName:
+                              description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
                           type: object
                         url:
                           description: URL to which the operator sends a GET request. The host name of a Service must include its namespace, as in `http://shop.shop.svc`.
@@ -2915,6 +3428,64 @@ spec:
                       description: Prometheus query whose result is monitored.
                       nullable: true
                       properties:
+                        auth:
+                          description: Credentials from a Secret, which the service account must be able to read.
+                          nullable: true
+                          properties:
+                            basic:
+                              description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            bearerToken:
+                              description: Secret with a bearer token.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                          type: object
                         caBundle:
                           description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                           maxLength: 65536
@@ -2923,7 +3494,7 @@ spec:
                         headers:
                           description: HTTP headers of the request.
                           items:
-                            description: HTTP header.
+                            description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                             properties:
                               name:
                                 description: Name of the header.
@@ -2933,10 +3504,51 @@ spec:
                               value:
                                 description: Value of the header.
                                 maxLength: 4096
+                                nullable: true
                                 type: string
+                              valueFrom:
+                                description: Secret or ConfigMap with the value of the header.
+                                nullable: true
+                                properties:
+                                  configMapKeyRef:
+                                    description: Key of a ConfigMap.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                  secretKeyRef:
+                                    description: Key of a Secret.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                type: object
                             required:
                             - name
-                            - value
                             type: object
                           maxItems: 16
                           type: array
@@ -2948,6 +3560,78 @@ spec:
                           maxLength: 4096
                           minLength: 1
                           type: string
+                        tls:
+                          description: Certificates for a URL with the scheme `https`.
+                          nullable: true
+                          properties:
+                            caBundle:
+                              description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                              maxLength: 65536
+                              nullable: true
+                              type: string
+                            caBundleFrom:
+                              description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                            clientCertificate:
+                              description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            insecureSkipVerify:
+                              description: Whether to accept any certificate of the server, such as a self-signed one.
+                              type: boolean
+                            serverName:
+                              description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                          type: object
                         url:
                           description: Base URL of the Prometheus server, such as `http://prometheus.monitoring.svc:9090`. The operator sends the request, so the host name of a Service must include its namespace.
                           maxLength: 2048
@@ -3061,7 +3745,7 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   secretName:
-                    description: Name of a Secret in the namespace of the run, which the run's service account can read. The key `url` has the URL of the server, and the optional key `token` a bearer token. The optional key `ca.crt` has PEM certificates of certificate authorities that are trusted in addition to the public ones.
+                    description: 'Name of a Secret in the namespace of the run, which the run''s service account can read. The key `url` has the URL of the server, and the other keys are optional: `token` for a bearer token, or `username` and `password`; `ca.crt` for a private certificate authority; `tls.crt` and `tls.key` for a certificate of the client.'
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
@@ -3285,6 +3969,64 @@ spec:
                             description: HTTP request that the operator sends.
                             nullable: true
                             properties:
+                              auth:
+                                description: Credentials from a Secret, which the service account must be able to read.
+                                nullable: true
+                                properties:
+                                  basic:
+                                    description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                                    nullable: true
+                                    properties:
+                                      secretName:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - secretName
+                                    type: object
+                                  bearerToken:
+                                    description: Secret with a bearer token.
+                                    nullable: true
+                                    properties:
+                                      configMapKeyRef:
+                                        description: Key of a ConfigMap.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                      secretKeyRef:
+                                        description: Key of a Secret.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                    type: object
+                                type: object
                               body:
                                 description: Body of the request.
                                 maxLength: 65536
@@ -3303,7 +4045,7 @@ spec:
                               headers:
                                 description: HTTP headers of the request.
                                 items:
-                                  description: HTTP header.
+                                  description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                                   properties:
                                     name:
                                       description: Name of the header.
@@ -3313,10 +4055,51 @@ spec:
                                     value:
                                       description: Value of the header.
                                       maxLength: 4096
+                                      nullable: true
                                       type: string
+                                    valueFrom:
+                                      description: Secret or ConfigMap with the value of the header.
+                                      nullable: true
+                                      properties:
+                                        configMapKeyRef:
+                                          description: Key of a ConfigMap.
+                                          nullable: true
+                                          properties:
+                                            key:
+                                              description: Key in the data of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                            name:
+                                              description: Name of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                          required:
+                                          - key
+                                          - name
+                                          type: object
+                                        secretKeyRef:
+                                          description: Key of a Secret.
+                                          nullable: true
+                                          properties:
+                                            key:
+                                              description: Key in the data of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                            name:
+                                              description: Name of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                          required:
+                                          - key
+                                          - name
+                                          type: object
+                                      type: object
                                   required:
                                   - name
-                                  - value
                                   type: object
                                 maxItems: 32
                                 type: array
@@ -3368,6 +4151,78 @@ spec:
                                 minLength: 1
                                 nullable: true
                                 type: string
+                              tls:
+                                description: Certificates for a URL with the scheme `https`.
+                                nullable: true
+                                properties:
+                                  caBundle:
+                                    description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                                    maxLength: 65536
+                                    nullable: true
+                                    type: string
+                                  caBundleFrom:
+                                    description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                                    nullable: true
+                                    properties:
+                                      configMapKeyRef:
+                                        description: Key of a ConfigMap.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                      secretKeyRef:
+                                        description: Key of a Secret.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                    type: object
+                                  clientCertificate:
+                                    description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                                    nullable: true
+                                    properties:
+                                      secretName:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - secretName
+                                    type: object
+                                  insecureSkipVerify:
+                                    description: Whether to accept any certificate of the server, such as a self-signed one.
+                                    type: boolean
+                                  serverName:
+                                    description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                                    maxLength: 253
+                                    minLength: 1
+                                    nullable: true
+                                    type: string
+                                type: object
                               url:
                                 description: URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
                                 maxLength: 2048
@@ -3638,6 +4493,64 @@ spec:
                                   description: HTTP request that the operator sends.
                                   nullable: true
                                   properties:
+                                    auth:
+                                      description: Credentials from a Secret, which the service account must be able to read.
+                                      nullable: true
+                                      properties:
+                                        basic:
+                                          description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                                          nullable: true
+                                          properties:
+                                            secretName:
+                                              description: Name of the Secret.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                          required:
+                                          - secretName
+                                          type: object
+                                        bearerToken:
+                                          description: Secret with a bearer token.
+                                          nullable: true
+                                          properties:
+                                            configMapKeyRef:
+                                              description: Key of a ConfigMap.
+                                              nullable: true
+                                              properties:
+                                                key:
+                                                  description: Key in the data of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                                name:
+                                                  description: Name of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                              required:
+                                              - key
+                                              - name
+                                              type: object
+                                            secretKeyRef:
+                                              description: Key of a Secret.
+                                              nullable: true
+                                              properties:
+                                                key:
+                                                  description: Key in the data of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                                name:
+                                                  description: Name of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                              required:
+                                              - key
+                                              - name
+                                              type: object
+                                          type: object
+                                      type: object
                                     body:
                                       description: Body of the request.
                                       maxLength: 65536
@@ -3656,7 +4569,7 @@ spec:
                                     headers:
                                       description: HTTP headers of the request.
                                       items:
-                                        description: HTTP header.
+                                        description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                                         properties:
                                           name:
                                             description: Name of the header.
@@ -3666,10 +4579,51 @@ spec:
                                           value:
                                             description: Value of the header.
                                             maxLength: 4096
+                                            nullable: true
                                             type: string
+                                          valueFrom:
+                                            description: Secret or ConfigMap with the value of the header.
+                                            nullable: true
+                                            properties:
+                                              configMapKeyRef:
+                                                description: Key of a ConfigMap.
+                                                nullable: true
+                                                properties:
+                                                  key:
+                                                    description: Key in the data of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                  name:
+                                                    description: Name of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                required:
+                                                - key
+                                                - name
+                                                type: object
+                                              secretKeyRef:
+                                                description: Key of a Secret.
+                                                nullable: true
+                                                properties:
+                                                  key:
+                                                    description: Key in the data of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                  name:
+                                                    description: Name of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                required:
+                                                - key
+                                                - name
+                                                type: object
+                                            type: object
                                         required:
                                         - name
-                                        - value
                                         type: object
                                       maxItems: 32
                                       type: array
@@ -3721,6 +4675,78 @@ spec:
                                       minLength: 1
                                       nullable: true
                                       type: string
+                                    tls:
+                                      description: Certificates for a URL with the scheme `https`.
+                                      nullable: true
+                                      properties:
+                                        caBundle:
+                                          description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                                          maxLength: 65536
+                                          nullable: true
+                                          type: string
+                                        caBundleFrom:
+                                          description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                                          nullable: true
+                                          properties:
+                                            configMapKeyRef:
+                                              description: Key of a ConfigMap.
+                                              nullable: true
+                                              properties:
+                                                key:
+                                                  description: Key in the data of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                                name:
+                                                  description: Name of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                              required:
+                                              - key
+                                              - name
+                                              type: object
+                                            secretKeyRef:
+                                              description: Key of a Secret.
+                                              nullable: true
+                                              properties:
+                                                key:
+                                                  description: Key in the data of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                                name:
+                                                  description: Name of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                              required:
+                                              - key
+                                              - name
+                                              type: object
+                                          type: object
+                                        clientCertificate:
+                                          description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                                          nullable: true
+                                          properties:
+                                            secretName:
+                                              description: Name of the Secret.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                          required:
+                                          - secretName
+                                          type: object
+                                        insecureSkipVerify:
+                                          description: Whether to accept any certificate of the server, such as a self-signed one.
+                                          type: boolean
+                                        serverName:
+                                          description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                                          maxLength: 253
+                                          minLength: 1
+                                          nullable: true
+                                          type: string
+                                      type: object
                                     url:
                                       description: URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
                                       maxLength: 2048
@@ -4857,6 +5883,64 @@ spec:
                       description: HTTP request that the operator sends.
                       nullable: true
                       properties:
+                        auth:
+                          description: Credentials from a Secret, which the service account must be able to read.
+                          nullable: true
+                          properties:
+                            basic:
+                              description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            bearerToken:
+                              description: Secret with a bearer token.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                          type: object
                         body:
                           description: Body of the request.
                           maxLength: 65536
@@ -4875,7 +5959,7 @@ spec:
                         headers:
                           description: HTTP headers of the request.
                           items:
-                            description: HTTP header.
+                            description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                             properties:
                               name:
                                 description: Name of the header.
@@ -4885,10 +5969,51 @@ spec:
                               value:
                                 description: Value of the header.
                                 maxLength: 4096
+                                nullable: true
                                 type: string
+                              valueFrom:
+                                description: Secret or ConfigMap with the value of the header.
+                                nullable: true
+                                properties:
+                                  configMapKeyRef:
+                                    description: Key of a ConfigMap.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                  secretKeyRef:
+                                    description: Key of a Secret.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                type: object
                             required:
                             - name
-                            - value
                             type: object
                           maxItems: 32
                           type: array
@@ -4940,6 +6065,78 @@ spec:
                           minLength: 1
                           nullable: true
                           type: string
+                        tls:
+                          description: Certificates for a URL with the scheme `https`.
+                          nullable: true
+                          properties:
+                            caBundle:
+                              description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                              maxLength: 65536
+                              nullable: true
+                              type: string
+                            caBundleFrom:
+                              description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                            clientCertificate:
+                              description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            insecureSkipVerify:
+                              description: Whether to accept any certificate of the server, such as a self-signed one.
+                              type: boolean
+                            serverName:
+                              description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                          type: object
                         url:
                           description: URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
                           maxLength: 2048
@@ -5210,6 +6407,64 @@ spec:
                             description: HTTP request that the operator sends.
                             nullable: true
                             properties:
+                              auth:
+                                description: Credentials from a Secret, which the service account must be able to read.
+                                nullable: true
+                                properties:
+                                  basic:
+                                    description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                                    nullable: true
+                                    properties:
+                                      secretName:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - secretName
+                                    type: object
+                                  bearerToken:
+                                    description: Secret with a bearer token.
+                                    nullable: true
+                                    properties:
+                                      configMapKeyRef:
+                                        description: Key of a ConfigMap.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                      secretKeyRef:
+                                        description: Key of a Secret.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                    type: object
+                                type: object
                               body:
                                 description: Body of the request.
                                 maxLength: 65536
@@ -5228,7 +6483,7 @@ spec:
                               headers:
                                 description: HTTP headers of the request.
                                 items:
-                                  description: HTTP header.
+                                  description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                                   properties:
                                     name:
                                       description: Name of the header.
@@ -5238,10 +6493,51 @@ spec:
                                     value:
                                       description: Value of the header.
                                       maxLength: 4096
+                                      nullable: true
                                       type: string
+                                    valueFrom:
+                                      description: Secret or ConfigMap with the value of the header.
+                                      nullable: true
+                                      properties:
+                                        configMapKeyRef:
+                                          description: Key of a ConfigMap.
+                                          nullable: true
+                                          properties:
+                                            key:
+                                              description: Key in the data of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                            name:
+                                              description: Name of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                          required:
+                                          - key
+                                          - name
+                                          type: object
+                                        secretKeyRef:
+                                          description: Key of a Secret.
+                                          nullable: true
+                                          properties:
+                                            key:
+                                              description: Key in the data of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                            name:
+                                              description: Name of the object.
+                                              maxLength: 253
+                                              minLength: 1
+                                              type: string
+                                          required:
+                                          - key
+                                          - name
+                                          type: object
+                                      type: object
                                   required:
                                   - name
-                                  - value
                                   type: object
                                 maxItems: 32
                                 type: array
@@ -5293,6 +6589,78 @@ spec:
                                 minLength: 1
                                 nullable: true
                                 type: string
+                              tls:
+                                description: Certificates for a URL with the scheme `https`.
+                                nullable: true
+                                properties:
+                                  caBundle:
+                                    description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                                    maxLength: 65536
+                                    nullable: true
+                                    type: string
+                                  caBundleFrom:
+                                    description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                                    nullable: true
+                                    properties:
+                                      configMapKeyRef:
+                                        description: Key of a ConfigMap.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                      secretKeyRef:
+                                        description: Key of a Secret.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                    type: object
+                                  clientCertificate:
+                                    description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                                    nullable: true
+                                    properties:
+                                      secretName:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - secretName
+                                    type: object
+                                  insecureSkipVerify:
+                                    description: Whether to accept any certificate of the server, such as a self-signed one.
+                                    type: boolean
+                                  serverName:
+                                    description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                                    maxLength: 253
+                                    minLength: 1
+                                    nullable: true
+                                    type: string
+                                type: object
                               url:
                                 description: URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
                                 maxLength: 2048

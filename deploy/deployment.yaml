@@ -35,7 +35,6 @@ spec:
     spec:
       serviceAccountName: soak-operator
       securityContext:
-        # The image or the platform sets the user: OpenShift rejects a fixed user or group.
         runAsNonRoot: true
         seccompProfile:
           type: RuntimeDefault
@@ -70,9 +69,9 @@ spec:
                 fieldRef:
                   fieldPath: metadata.namespace
             - name: SOAK_METRICS_BIND_ADDRESS
-              value: 0.0.0.0:8080
+              value: "[::]:8080"
             - name: SOAK_HEALTH_PROBE_BIND_ADDRESS
-              value: 0.0.0.0:8081
+              value: "[::]:8081"
             - name: SOAK_LEADER_ELECT
               value: "true"
           ports:
@@ -96,9 +95,10 @@ spec:
             timeoutSeconds: 3
           securityContext:
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             capabilities:
-              drop: [ALL]
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           resources:
             limits:
               memory: 1Gi

@@ -82,6 +82,9 @@ networks:
   # Whether to create a NetworkPolicy that applies both lists to all outgoing connections of the operator's pod. DNS
   # remains allowed.
   policy: false
+  # Whether that NetworkPolicy allows connections to all pods, even in a denied network. Cilium needs this, because its CIDRs match
+  # no pods. There, also allow the entity kube-apiserver with a CiliumNetworkPolicy.
+  allowPods: false
   # Further egress rules of that NetworkPolicy. If the API server or the token service of the operator's cloud identity
   # is in a denied network, add it here.
   egress: []
@@ -90,6 +93,14 @@ networks:
 extraEnv: []
 # ConfigMaps and Secrets with environment variables, as in `envFrom` of a container.
 extraEnvFrom: []
+# Additional volumes of the operator's pods, as in `volumes` of a pod.
+extraVolumes: []
+# Mounts of these volumes, as in `volumeMounts` of a container.
+extraVolumeMounts: []
+# Fields of the pods' security context. Each one replaces its default, which meets the Pod Security Standard `restricted`.
+podSecurityContext: {}
+# Fields of the containers' security context. Each one replaces its default.
+securityContext: {}
 
 # Limits for failure injections. The service account of an injection also needs the permissions for its fault.
 injections:
@@ -188,6 +199,9 @@ gitops:
   # Whether to reject runs and injections that Argo CD or Flux applies with ttlAfterFinished. These tools would create
   # them again after each deletion.
   rejectTTL: true
+  # Whether `helm template` renders the hook that reverts all faults before the operator is removed. Enable it only for a tool that
+  # supports the hook pre-delete, such as a recent Argo CD. Other tools would abort all runs at each installation.
+  uninstallHook: false
 
 podDisruptionBudget:
   # Maximum number of unavailable replicas. The chart creates the budget only for more than one replica.

@@ -72,7 +72,7 @@ impl Operator {
     /// Returns an error if the API server does not return its version.
     pub async fn start(
         client: Client,
-        settings: OperatorSettings,
+        mut settings: OperatorSettings,
         metrics: Metrics,
         health: Health,
     ) -> kube::Result<Self> {
@@ -89,6 +89,7 @@ impl Operator {
             restarts.record_watch_restart(kind);
         });
         let own = Cluster::start(&client, settings.namespace.as_deref(), &wake_run, &restarted);
+        settings.faults.secrets = soak_actions::connection::Secrets::new(own.clients.clone());
         let controller = ControllerContext {
             clusters: Clusters::new(own, wake_run, restarted, settings.networks.clone()),
             events: driver::events::EventRecorder::start(&client, settings.instance.clone()),
@@ -114,6 +115,7 @@ impl Operator {
                 helper_image: settings.faults.helper_image.clone(),
                 max_workers: Some(settings.max_workers),
                 is_traced: settings.traces.is_some(),
+                secrets: settings.faults.secrets.clone(),
             },
         };
         Ok(Self { ctx: Arc::new(ctx), injection_wakeups, settings })

@@ -57,8 +57,12 @@ enum StartError {
     Listen { option: &'static str, address: SocketAddr, source: std::io::Error },
     #[error("failed to acquire the leader lease: {0}")]
     Lease(#[source] kube_lease_manager::LeaseManagerError),
-    #[error("failed to create an HTTP client: {0}")]
-    Http(#[source] reqwest::Error),
+    #[error(
+        "failed to create an HTTP client: {0}; the image needs certificate authorities, or SSL_CERT_FILE must name some"
+    )]
+    Http(String),
+    #[error("--https-proxy: must be a URL such as http://proxy.example:3128")]
+    Proxy(#[source] reqwest::Error),
     #[error("lost the leader lease")]
     LeaseLost,
     #[error("the main task panicked: {0}")]
@@ -189,7 +193,10 @@ async fn run(mut options: Options) -> Result<(), StartError> {
         }
         health.register(CACHES);
         let own_namespace = options.namespace;
-        let networks = Networks::new(options.networks.allowed_networks, options.networks.denied_networks);
+        let mut networks = Networks::new(options.networks.allowed_networks, options.networks.denied_networks);
+        if let Some(proxy) = options.networks.https_proxy.filter(|url| !url.is_empty()) {
+            networks = networks.with_proxy(&proxy, &options.networks.no_proxy).map_err(StartError::Proxy)?;
+        }
         let settings = OperatorSettings {
             instance,
             concurrency: options.max_concurrent_reconciles,
@@ -210,6 +217,7 @@ async fn run(mut options: Options) -> Result<(), StartError> {
                 helper_image: options.helpers.image(),
                 node_helper: options.helpers.node_helpers(),
                 network_policy_enforced: options.helpers.network_policy_enforced,
+                secrets: soak_actions::connection::Secrets::default(),
             },
         };
         tokio::spawn(soak_limits::clock::detect_pauses());
@@ -248,7 +256,12 @@ async fn run(mut options: Options) -> Result<(), StartError> {
 }
 
 async fn listen(option: &'static str, address: SocketAddr) -> Result<TcpListener, StartError> {
-    TcpListener::bind(address).await.map_err(|source| StartError::Listen { option, address, source })
+    let mut listener = TcpListener::bind(address).await;
+    // On Linux, `[::]` also accepts IPv4, but it doesn't exist on a node without IPv6.
+    if listener.is_err() && address.ip() == std::net::Ipv6Addr::UNSPECIFIED {
+        listener = TcpListener::bind((std::net::Ipv4Addr::UNSPECIFIED, address.port())).await;
+    }
+    listener.map_err(|source| StartError::Listen { option, address, source })
 }
 
 /// Returns the name of this replica. A process ID would not be unique, because replicas in containers often have the

@@ -25,9 +25,9 @@ const EXIT_CODES: &str = "Exit codes:
 #[command(name = "soak-operator", version, after_help = EXIT_CODES)]
 pub struct Options {
     /// Address on which the operator serves `/metrics`.
-    #[arg(long, env = "SOAK_METRICS_BIND_ADDRESS", default_value = "0.0.0.0:8080")]
+    #[arg(long, env = "SOAK_METRICS_BIND_ADDRESS", default_value = "[::]:8080")]
     pub(super) metrics_bind_address: SocketAddr,
-    /// Address for `/healthz` and `/readyz`, such as `0.0.0.0:8081`. If absent, the operator serves no probes.
+    /// Address for `/healthz` and `/readyz`, such as `[::]:8081` for all addresses of IPv6 and IPv4. If absent, the operator serves no probes.
     #[arg(long, env = "SOAK_HEALTH_PROBE_BIND_ADDRESS")]
     pub(super) health_probe_bind_address: Option<SocketAddr>,
     /// Reconcile only while this replica holds the leader lease in the operator's namespace. Replicas that watch the same namespace
@@ -98,6 +98,17 @@ pub(super) struct NetworkOptions {
     /// Exceptions from the denied networks, as CIDRs separated by commas.
     #[arg(long, env = "SOAK_ALLOWED_NETWORKS", value_delimiter = ',')]
     pub(super) allowed_networks: Vec<IpNet>,
+    /// URL of a proxy for the HTTPS requests of steps, probes, monitors, notifications and object stores with a Secret. The proxy resolves
+    /// the host names, so it must deny the networks that users must not reach.
+    #[arg(long, env = "SOAK_HTTPS_PROXY")]
+    pub(super) https_proxy: Option<String>,
+    /// Domains and networks that are reached without that proxy, separated by commas.
+    #[arg(
+        long,
+        env = "SOAK_NO_PROXY",
+        default_value = "localhost,.svc,.cluster.local,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16"
+    )]
+    pub(super) no_proxy: String,
 }
 
 /// Object stores that specs can use.

@@ -8,7 +8,7 @@ use crate::support::{Namespace, client, install_crds, wait_for};
 use soak_manifests::crds;
 
 /// Maximum size of a CRD. Client-side apply copies the CRD into an annotation, and annotations are limited to 262,144 bytes.
-const MAX_CRD_BYTES: usize = 200_000;
+const MAX_CRD_BYTES: usize = 230_000;
 
 /// Returns two clusters and these roles.
 fn hubs(roles: &Value) -> Value {
@@ -316,7 +316,7 @@ async fn out_of_range_numbers_and_durations_are_rejected() {
     for field in ["cycleTimeout", "setupTimeout", "cleanupTimeout"] {
         cases.push(("a timeout of 0s", with(json!({field: "0s"})), field, "must be longer than 0s"));
     }
-    for malformed in ["", "5", "1w", "-1s", "1.5h", "1h 2m", "100000s", "1h1h1h1h1h1h"] {
+    for malformed in ["", "5", "1w", "-1s", "1.5ms", "1h 2m", "100000s", "1h1h1h1h1h1h"] {
         cases.push(("a malformed cooldown", with(json!({"cooldown": malformed})), "spec.cooldown", "such as 1d12h"));
         cases.push((
             "a malformed sleep",

@@ -5,6 +5,7 @@ mod api_crd;
 mod api_records;
 mod checks;
 mod clusters;
+mod connections;
 mod consistency;
 mod crash;
 mod dashboards;
@@ -36,5 +37,6 @@ mod sidecar_webhook;
 mod steps;
 #[path = "../support/mod.rs"]
 mod support;
+mod targets;
 mod templates;
 mod verdicts;

@@ -15,6 +15,7 @@ spec:
       steps:
         - {name: load, background: true, pod: {image: "x", command: [sh, -c, "exit 0"], artifacts: {paths: ["a/*"]}}}
         - {name: call, http: {url: "http://web.a.svc/${params.size}", method: POST, body: "{}", successCondition: response.status == 200}, retry: {limit: 2, backoff: 1s}}
+        - {name: login, http: {url: "https://web.a.svc", auth: {basic: {secretName: a}}, tls: {serverName: web}, headers: [{name: a, valueFrom: {secretKeyRef: {name: a, key: b}}}]}}
         - {name: change, patch: {objectRef: {apiVersion: v1, kind: ConfigMap, name: m-3}, patch: {data: {a: "${steps.call.outputs.x}"}}}}
         - {name: list, patch: {objectRef: {apiVersion: v1, kind: ConfigMap, name: m-3}, type: JSON, patch: [{op: add, path: /data/c, value: d}]}}
         - {name: more, scale: {objectRef: {apiVersion: apps/v1, kind: Deployment, name: web}, replicas: 3}}

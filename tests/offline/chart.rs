@@ -304,3 +304,24 @@ fn chart_installs_alerts_dashboards_and_tracing_only_on_request() {
     assert_eq!(ids, ["soak-nights", "soak-operator", "soak-run"]);
     assert!(one(&objects, "Deployment").to_string().contains("--otlp-endpoint=http://collector:4318"));
 }
+
+#[test]
+fn administrators_can_add_volumes_security_contexts_and_uninstall_hook() {
+    let values = [
+        "--set-json=extraVolumes=[{\"name\":\"ca\",\"configMap\":{\"name\":\"ca\"}}]",
+        "--set-json=extraVolumeMounts=[{\"name\":\"ca\",\"mountPath\":\"/ca\"}]",
+        "--set=results.volume.emptyDir.medium=Memory,podSecurityContext.fsGroup=7,securityContext.readOnlyRootFilesystem=false",
+        "--set=gitops.uninstallHook=true",
+        "--kube-version=1.30.0",
+    ];
+    let rendered = render("soak", &values);
+    let pod = &one(&rendered, "Deployment")["spec"]["template"]["spec"];
+    let container = &pod["containers"][0];
+    for list in [&pod["volumes"], &container["volumeMounts"]] {
+        assert_eq!([&list[0]["name"], &list[1]["name"]], ["results", "ca"]);
+    }
+    assert!(pod["securityContext"]["fsGroup"] == 7 && pod["securityContext"]["runAsNonRoot"] == true);
+    let context = &container["securityContext"];
+    assert!(context["readOnlyRootFilesystem"] == false && context["allowPrivilegeEscalation"] == false);
+    assert_eq!(one(&rendered, "Job")["metadata"]["annotations"]["helm.sh/hook"], "pre-delete");
+}

@@ -121,7 +121,7 @@ fn flux_health_agrees_with_argo_cd() {
         let expressions = checks.iter().find(|it| it["kind"] == kind).unwrap();
         for (case, object) in health_cases(kind) {
             let expected = match (case["healthStatus"]["status"].as_str().unwrap(), kind) {
-                ("Healthy", _) | ("Suspended", "SoakSchedule") => "current",
+                ("Healthy", _) => "current",
                 ("Degraded", _) => "failed",
                 _ => "inProgress",
             };

@@ -37,14 +37,16 @@ app.kubernetes.io/part-of: soak-operator
 {{- /* Settings that the pods of the operator and of the uninstall hook share. */}}
 {{- define "soak-operator.podSpec" -}}
 serviceAccountName: {{ include "soak-operator.serviceAccountName" . }}
+{{- /* The image or the platform sets the user: OpenShift rejects a fixed user or group. */}}
+{{- $context := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- if and .Values.results.volume (not (.Capabilities.APIVersions.Has "security.openshift.io/v1")) }}
+{{- $_ := set $context "fsGroup" 65532 }}
+{{- end }}
+{{- range $field, $value := .Values.podSecurityContext }}
+{{- $_ := set $context $field $value }}
+{{- end }}
 securityContext:
-  # The image or the platform sets the user: OpenShift rejects a fixed user or group.
-  runAsNonRoot: true
-  {{- if and .Values.results.volume (not (.Capabilities.APIVersions.Has "security.openshift.io/v1")) }}
-  fsGroup: 65532
-  {{- end }}
-  seccompProfile:
-    type: RuntimeDefault
+  {{- toYaml $context | nindent 2 }}
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets:
   {{- toYaml . | nindent 2 }}
@@ -63,10 +65,11 @@ tolerations:
 {{- end }}
 
 {{- define "soak-operator.containerSecurityContext" -}}
-allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
-capabilities:
-  drop: [ALL]
+{{- $context := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+{{- range $field, $value := .Values.securityContext }}
+{{- $_ := set $context $field $value }}
+{{- end }}
+{{- toYaml $context }}
 {{- end }}
 
 {{- define "soak-operator.image" -}}

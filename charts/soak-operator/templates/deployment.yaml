@@ -89,9 +89,9 @@ spec:
                 fieldRef:
                   fieldPath: metadata.namespace
             - name: SOAK_METRICS_BIND_ADDRESS
-              value: 0.0.0.0:{{ .Values.metrics.port }}
+              value: "[::]:{{ .Values.metrics.port }}"
             - name: SOAK_HEALTH_PROBE_BIND_ADDRESS
-              value: 0.0.0.0:{{ .Values.healthProbe.port }}
+              value: "[::]:{{ .Values.healthProbe.port }}"
             - name: SOAK_LEADER_ELECT
               value: {{ .Values.leaderElection.enabled | quote }}
             {{- with .Values.watchNamespace }}
@@ -144,14 +144,20 @@ spec:
             {{- include "soak-operator.containerSecurityContext" . | nindent 12 }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
-          {{- if .Values.results.volume }}
-          volumeMounts:
-            - name: results
-              mountPath: /var/lib/soak-results
-      volumes:
-        - name: results
-          {{- toYaml .Values.results.volume | nindent 10 }}
+          {{- $mounts := default list .Values.extraVolumeMounts }}
+          {{- $volumes := default list .Values.extraVolumes }}
+          {{- with .Values.results.volume }}
+          {{- $mounts = prepend $mounts (dict "name" "results" "mountPath" "/var/lib/soak-results") }}
+          {{- $volumes = prepend $volumes (merge (dict "name" "results") .) }}
           {{- end }}
+          {{- with $mounts }}
+          volumeMounts:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
+      {{- with $volumes }}
+      volumes:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       {{- with .Values.affinity }}
       affinity:
         {{- toYaml . | nindent 8 }}

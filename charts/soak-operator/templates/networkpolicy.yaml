@@ -30,6 +30,10 @@ spec:
               {{- end }}
     {{- end }}
     {{- end }}
+    {{- if .Values.networks.allowPods }}
+    - to:
+        - namespaceSelector: {}
+    {{- end }}
     {{- range .Values.networks.allowed }}
     - to:
         - ipBlock:

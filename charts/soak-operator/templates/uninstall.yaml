@@ -3,9 +3,9 @@ Runs before `helm uninstall` deletes the operator. Without the operator, nothing
 be deleted. The Job uses the service account of the operator, which may already change runs and injections.
 
 `helm template` has no cluster, so that lookup returns nothing. The Job is omitted then, because tools that apply the
-output don't know hooks: they would abort all runs at each installation.
+output don't know hooks: they would abort all runs at each installation. Argo CD knows them, so gitops.uninstallHook adds the Job.
 */}}
-{{- if lookup "batch/v1" "Job" .Release.Namespace "" }}
+{{- if or (.Values.gitops).uninstallHook (lookup "batch/v1" "Job" .Release.Namespace "") }}
 apiVersion: batch/v1
 kind: Job
 metadata:

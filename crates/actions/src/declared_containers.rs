@@ -3,6 +3,7 @@
 use kube::{ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
+use k8s_openapi::api::core::v1::Pod;
 use soak_api::names::label;
 
 /// Writes the names of the containers to an annotation of a pod or a pod template.
@@ -33,6 +34,14 @@ pub(crate) fn have_succeeded(pod: &DynamicObject) -> Option<bool> {
     (policy == "Never" || have_succeeded && policy == "OnFailure").then_some(have_succeeded)
 }
 
+/// Returns the container that `kubectl exec` would choose, except that proxies of service meshes come last.
+pub(crate) fn application(pod: &Pod) -> Option<&str> {
+    const PROXIES: [&str; 4] = ["istio-proxy", "linkerd-proxy", "consul-dataplane", "kuma-sidecar"];
+    let default = pod.annotations().get("kubectl.kubernetes.io/default-container");
+    let names = pod.spec.iter().flat_map(|spec| &spec.containers).map(|container| &container.name);
+    names.min_by_key(|name| (Some(*name) != default, PROXIES.contains(&name.as_str()))).map(String::as_str)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -51,6 +60,17 @@ mod tests {
             pod["status"]["containerStatuses"] =
                 json!([{"name": "a", "state": proxy}, {"name": "load", "state": load}]);
             assert_eq!(have_succeeded(&serde_json::from_value(pod).unwrap()), expected, "{policy} {proxy} {load}");
+        }
+    }
+
+    #[test]
+    fn application_is_default_container_or_first_one_that_is_no_proxy() {
+        for (default, expected) in [("missing", "web"), ("worker", "worker")] {
+            let pod = serde_json::from_value(json!({
+                "metadata": {"annotations": {"kubectl.kubernetes.io/default-container": default}},
+                "spec": {"containers": [{"name": "linkerd-proxy"}, {"name": "web"}, {"name": "worker"}]},
+            }));
+            assert_eq!(application(&pod.unwrap()), Some(expected));
         }
     }
 }

@@ -4,6 +4,7 @@
 //!
 //! This crate may use `soak-plan`, `soak-net` and `soak-helper`, but not the engine.
 
+pub mod connection;
 mod declared_containers;
 pub mod evidence;
 pub mod faults;

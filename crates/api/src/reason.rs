@@ -141,6 +141,8 @@ reasons! {
     Halted = "Halted", "Delete the ConfigMap `soak-kill-switch` in the operator's namespace. If it doesn't exist, check that the operator can list and watch ConfigMaps there";
     /// An injection belongs to a run, but the step attempt that created it is not active.
     StepNotActive = "StepNotActive";
+    /// An injection was skipped, because it was due in one of its `forbiddenTimes`.
+    ForbiddenTime = "ForbiddenTime";
     /// No object matches the target of an injection.
     NoMatchingTarget = "NoMatchingTarget", "Check the namespace and the labels. If this is normal, set `onNoTarget: Skip`";
     /// An injection, or the run of a schedule, did not start in time.

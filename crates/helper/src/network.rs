@@ -16,10 +16,11 @@ use super::process_scope::{ProcessScope, is_in_scope, list_processes};
 ///
 /// # Errors
 ///
-/// Returns an error if the pod uses the node's network, because a change would disconnect the node.
+/// Returns an error if all processes of the pod use the node's network, because a change would disconnect the node.
 pub(super) fn open_pod_network(proc: &Path, pod: &str) -> io::Result<Option<File>> {
     let scope = ProcessScope::Pod(pod);
     let node_network = fs::metadata("/proc/self/ns/net")?;
+    let mut result = Ok(None);
     for pid in list_processes(proc, scope)? {
         let network = File::open(proc.join(pid.to_string()).join("ns/net"));
         // The process may have exited, and its PID may belong to another process now.
@@ -27,11 +28,13 @@ pub(super) fn open_pod_network(proc: &Path, pod: &str) -> io::Result<Option<File
         // Compares the opened file, because its path can lead to another network later.
         let opened = network.metadata()?;
         if (opened.dev(), opened.ino()) == (node_network.dev(), node_network.ino()) {
-            return Err(io::Error::new(io::ErrorKind::Unsupported, "the pod uses its node's network"));
+            // On OpenShift, the monitor of CRI-O is in the cgroup of the pod, but in the network of the node.
+            result = Err(io::Error::new(io::ErrorKind::Unsupported, "the pod uses its node's network"));
+            continue;
         }
         return Ok(Some(network));
     }
-    Ok(None)
+    result
 }
 
 /// Calls `work` in a network, in a separate thread because a thread can't return to its former network.

@@ -60,6 +60,7 @@ pub struct Networks(Arc<NetworkLists>);
 struct NetworkLists {
     allowed: Vec<IpNet>,
     denied: Vec<IpNet>,
+    proxy: Option<reqwest::Proxy>,
     /// Client for requests without a certificate authority. It is reused, because parsing the public authorities takes long.
     client: OnceLock<Client>,
 }
@@ -75,7 +76,22 @@ impl Networks {
     /// exceptions.
     pub fn new(allowed: Vec<IpNet>, mut denied: Vec<IpNet>) -> Self {
         denied.extend(DENIED.iter().filter_map(|network| network.parse::<IpNet>().ok()));
-        Self(Arc::new(NetworkLists { allowed, denied, client: OnceLock::new() }))
+        Self(Arc::new(NetworkLists { allowed, denied, proxy: None, client: OnceLock::new() }))
+    }
+
+    /// Returns the networks with a proxy for HTTPS. `exceptions` has the format of `NO_PROXY`.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the URL is invalid.
+    pub fn with_proxy(&self, url: &str, exceptions: &str) -> Result<Self, reqwest::Error> {
+        let proxy = Some(reqwest::Proxy::https(url)?.no_proxy(reqwest::NoProxy::from_string(exceptions)));
+        let (allowed, denied) = (self.0.allowed.clone(), self.0.denied.clone());
+        Ok(Self(Arc::new(NetworkLists { allowed, denied, proxy, client: OnceLock::new() })))
+    }
+
+    pub(crate) fn proxy(&self) -> Option<reqwest::Proxy> {
+        self.0.proxy.clone()
     }
 
     /// Allows every address.

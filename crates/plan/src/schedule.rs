@@ -60,7 +60,8 @@ impl CronSchedule {
         // CronJobs also accept `5/15` for `5-59/15`.
         let parser =
             CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).sloppy_ranges(true).build();
-        let cron = parser.parse(pattern).map_err(|error| invalid(&format!("is invalid: {error}")))?;
+        let cron =
+            parser.parse(&end_weeks_on_saturday(pattern)).map_err(|error| invalid(&format!("is invalid: {error}")))?;
         let name = zone.unwrap_or("Etc/UTC");
         let zone = name.parse().map_err(|_| {
             let name = text::cut(name, 64);
@@ -87,6 +88,16 @@ impl CronSchedule {
         let time = self.cron.find_next_occurrence(&now.with_timezone(&self.time_zone), false).ok()?;
         Some(time.with_timezone(&Utc)).filter(|time| *time > now)
     }
+}
+
+/// Rewrites the weekday `1/2` to `1-6/2`, as Kubernetes reads it. The parser would continue to 7, which is Sunday.
+fn end_weeks_on_saturday(pattern: &str) -> String {
+    let Some((others, weekdays)) = pattern.rsplit_once(char::is_whitespace) else { return pattern.to_owned() };
+    let rewrite = |part: &str| match part.split_once('/') {
+        Some((first, step)) if first.parse::<u8>().is_ok_and(|day| day < 7) => format!("{first}-6/{step}"),
+        _ => part.to_owned(),
+    };
+    format!("{others} {}", weekdays.split(',').map(rewrite).collect::<Vec<_>>().join(","))
 }
 
 #[cfg(test)]
@@ -203,5 +214,12 @@ mod tests {
             prop_assert_eq!(calendar.previous(time), Some(time));
             prop_assert_eq!(calendar.previous(following - TimeDelta::seconds(1)), Some(time));
         }
+    }
+
+    #[test]
+    fn step_of_weekdays_ends_on_saturday() {
+        let friday = "2027-01-01T12:00:00Z".parse().unwrap();
+        let next = CronSchedule::parse("0 2 * * 1/2", None).unwrap().next(friday).unwrap();
+        assert_eq!(next.to_rfc3339(), "2027-01-04T02:00:00+00:00");
     }
 }

@@ -86,8 +86,17 @@ pub fn connect(
             check_identity(spec, settings)?;
         }
     }
-    let builder =
-        StoreBuilder { spec, secret, connector: secret.and(settings.tenant_client.clone()).map(TenantConnector) };
+    let mut tenant_client = secret.and(settings.tenant_client.clone());
+    let tls = secret.map(soak_tls::Settings::from_secret).filter(|tls| !tls.is_default());
+    if let (Some(tenant), Some(tls)) = (&mut tenant_client, tls) {
+        tenant.client =
+            soak_net::request::bounded_client_with(&tls, REQUEST_TIMEOUT, &tenant.networks).map_err(|problem| {
+                StoreError::Permanent(format!(
+                    "spec.results.objectStore.secretName: ca.crt, tls.crt or tls.key: {problem}"
+                ))
+            })?;
+    }
+    let builder = StoreBuilder { spec, secret, connector: tenant_client.map(TenantConnector) };
     let mut azure = None;
     let (store, prefix): (Store, _) = match scheme {
         "s3" => (builder.s3(bucket)?, prefix),
@@ -258,8 +267,14 @@ impl StoreBuilder<'_> {
 
 fn check_lengths(secret: &BTreeMap<String, String>) -> Result<(), StoreError> {
     for (key, value) in secret {
-        let limit = if key == "AZURE_STORAGE_SAS_TOKEN" { MAX_SAS_TOKEN } else { MAX_CREDENTIAL };
-        if value.len() > limit && ["AWS_", "AZURE_", "GOOGLE_"].iter().any(|prefix| key.starts_with(prefix)) {
+        let limit = match key.as_str() {
+            "AZURE_STORAGE_SAS_TOKEN" => MAX_SAS_TOKEN,
+            "ca.crt" => 4 * MAX_CREDENTIAL,
+            _ => MAX_CREDENTIAL,
+        };
+        if value.len() > limit
+            && ["AWS_", "AZURE_", "GOOGLE_", "ca.", "tls."].iter().any(|prefix| key.starts_with(prefix))
+        {
             let message = format!("spec.results.objectStore.secretName: {key} must have at most {limit} bytes");
             return Err(StoreError::Permanent(message));
         }

@@ -1,3 +1,4 @@
 target: {selector: {matchLabels: {app: shop}}}
 podKill:
   gracePeriod: 5s                                # or force: true
+  evict: true                                    # respects disruption budgets

@@ -7,6 +7,7 @@ spec:
   # kubeconfigSecretRef: {name: hub-b, key: kubeconfig}    # for a fault on another cluster
   startAt: "2027-01-31T22:00:00Z"
   startingDeadline: 10m
+  forbiddenTimes: [{days: [Mon, Fri], from: "09:00", until: "17:00", timeZone: Europe/Berlin}]
   duration: 1m
   target:
     # apiVersion and kind are only for delete, scale and patch
@@ -20,6 +21,7 @@ spec:
       body: "{}"
       successCondition: response.json.leader == response.json.header.member_id
     count: 1                                     # or percent: 50
+    groupBy: Zone                                # the targets are in one random zone, or on one Node
   onNoTarget: Wait
   alternatives:                                  # or a single fault, such as podKill: {}
     - {name: kill, podKill: {}}

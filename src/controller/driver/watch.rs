@@ -25,11 +25,20 @@ pub(crate) fn watch<K>(
 where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    watcher(
-        api::<K>(client, namespace),
-        watcher::Config::default().streaming_lists().timeout(cluster::WATCH_TIMEOUT_SECONDS),
-    )
-    .backoff(cluster::watch_backoff())
+    let api = api::<K>(client, namespace);
+    let config = watcher::Config::default().streaming_lists().timeout(cluster::WATCH_TIMEOUT_SECONDS);
+    let events = watcher(api.clone(), config.clone()).boxed();
+    let adapting = stream::unfold((api, config, events), |(api, mut config, mut events)| async move {
+        loop {
+            match events.next().await? {
+                Err(error) if cluster::adapt_list(&mut config, &error) => {
+                    events = watcher(api.clone(), config.clone()).boxed();
+                }
+                event => return Some((event, (api, config, events))),
+            }
+        }
+    });
+    adapting.backoff(cluster::watch_backoff())
 }
 
 /// Returns the API for the objects in `namespace`, or in all namespaces.

@@ -89,6 +89,7 @@ fn monitor_context(
         observed_until: monitor::observed_until(status),
         scope: monitor::scope(plan, run, status.attempt),
         networks: ctx.step_settings.networks.clone(),
+        secrets: ctx.step_settings.secrets.clone(),
         wake: Arc::new(move || wakeups.add(object.clone())),
     }
 }

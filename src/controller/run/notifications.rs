@@ -14,6 +14,7 @@ use super::{
     results::stores,
 };
 use crate::controller::run::context::{self, RunContext, run_identity};
+use base64::{Engine, engine::general_purpose::STANDARD};
 use soak_api::{
     Reason, SoakRun,
     checkpoint::{Notification, NotificationKind, RecordRef, StepState},
@@ -179,12 +180,13 @@ async fn create_request(
         ReceiverType::Webhook => url.to_owned(),
         ReceiverType::Alertmanager => format!("{}/api/v2/alerts", url.trim_end_matches('/')),
     };
-    let authorization = entry("token").map(|token| format!("Bearer {token}"));
+    let login =
+        entry("username").map(|user| STANDARD.encode(format!("{user}:{}", entry("password").unwrap_or_default())));
+    let authorization = entry("token").map(|token| format!("Bearer {token}")).or(login.map(|it| format!("Basic {it}")));
     let headers = authorization.iter().map(|value| ("authorization", value.as_str()));
     let headers = headers.chain([("content-type", content_type)]);
-    let authority = entry("ca.crt").map(str::to_owned);
-    let request = Request::new(&url, Some("POST"), headers, Some(body.to_string()), authority).map_err(invalid)?;
-    Ok(request.without_redirects())
+    let request = Request::new(&url, Some("POST"), headers, Some(body.to_string()), None).map_err(invalid)?;
+    Ok(request.with_tls(soak_tls::Settings::from_secret(&secret)).without_redirects())
 }
 
 fn scope(run: &SoakRun, plan: Option<&Plan>) -> Scope {

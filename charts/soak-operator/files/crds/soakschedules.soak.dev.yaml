@@ -114,8 +114,8 @@ spec:
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 90s or 250ms
-                  rule: self.matches('^([0-9]{1,5}(d|h|m|s|ms)){1,5}$')
+                - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                  rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                 - message: must be at least 10s
                   rule: duration(self.replace('d', 'h')) >= duration('10s')
               successfulRunsHistoryLimit:

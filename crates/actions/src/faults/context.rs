@@ -166,6 +166,8 @@ fn depth(value: &Value) -> usize {
 /// Settings of the operator that apply to all faults.
 #[derive(Clone, Debug, Default)]
 pub struct FaultSettings {
+    /// Source of the credentials and certificates of requests.
+    pub secrets: crate::connection::Secrets,
     pub limits: InjectionLimits,
     /// Networks that requests to probes and Toxiproxy can reach.
     pub networks: Networks,

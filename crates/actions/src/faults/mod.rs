@@ -12,6 +12,7 @@ pub(crate) mod kinds;
 mod recovery;
 pub(crate) mod revert;
 mod selection;
+mod topology;
 
 use std::{sync::atomic::Ordering, time::Duration};
 

@@ -4,9 +4,13 @@ use kube::{
     Api, Resource, ResourceExt,
     api::{DynamicObject, ListParams, TypeMeta},
 };
-use std::{collections::BTreeSet, net::IpAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 use super::{FaultContext, InjectionError, recovery::probe};
+use crate::faults::topology::Place;
 use serde_json::Value;
 use soak_api::{Reason, limits, names::label, spec::fault::Fault, status::injection::ObjectRef};
 use soak_expr::Scope;
@@ -87,7 +91,12 @@ pub(super) async fn select_targets(
     }
     let candidates = matching.names.len();
     let count = if plan.name.is_some() { TargetCount::Count(1) } else { plan.count };
-    let names = soak_plan::injection::choose(ctx.seed, matching.names, count.of(candidates));
+    let group = match plan.group_by {
+        Some(topology) => super::topology::choose_group(ctx, topology, matching.places).await?,
+        None => matching.names,
+    };
+    let count = count.of(group.len());
+    let names = soak_plan::injection::choose(ctx.seed, group, count);
     ctx.settings.limits.check_share(names.len(), candidates)?;
     let keeps_managers = ctx.plan.is_some_and(|it| {
         matches!(&it.fault, Fault::Patch(_) | Fault::Scale(_))
@@ -112,6 +121,8 @@ pub(super) async fn select_targets(
 #[derive(Default)]
 struct Candidates {
     names: Vec<String>,
+    /// Names by their place, if the targets must share one.
+    places: BTreeMap<Place, Vec<String>>,
     has_response: bool,
     /// Reason why the probe of an object got no response.
     probe_error: Option<String>,
@@ -145,6 +156,11 @@ impl Candidates {
             match probe::filter_by_probe(ctx, probe_plan, objects).await {
                 Ok(matching_objects) => (self.has_response, objects) = (true, matching_objects),
                 Err(message) => (self.probe_error, objects) = (Some(message), Vec::new()),
+            }
+        }
+        for pod in objects.iter().filter(|_| plan.group_by.is_some()) {
+            if let Some(place) = Place::of(pod) {
+                self.places.entry(place).or_default().push(pod.name_any());
             }
         }
         self.names.extend(objects.into_iter().filter_map(|object| object.metadata.name));

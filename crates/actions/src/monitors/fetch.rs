@@ -13,14 +13,14 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use super::{MonitorCluster, MonitorContext, logs::LogWatch, pods, promql, usage};
-use crate::steps::objects::manifest::restore_strings;
+use crate::{connection::Access, steps::objects::manifest::restore_strings};
 use soak_api::{
     names::label,
     records::MatchedLine,
     spec::{
+        connection::Connection,
         monitor::{HttpMonitor, PodHealthMonitor, PodLogsMonitor, PodUsageMonitor, PromqlMonitor},
         selector::{self, Selector},
-        step::Header,
     },
 };
 use soak_expr::{Scope, render_json};
@@ -32,7 +32,7 @@ use soak_net::{
         object::is_path_segment,
         watches::Listing,
     },
-    request::{Request, RequestFailure, ServiceRequest, send},
+    request::{RequestFailure, ServiceRequest, send},
 };
 use soak_plan::{
     monitor::{MAX_SUBJECTS, MonitorPlan, Source, Subject},
@@ -234,25 +234,30 @@ impl Fetcher {
         namespace.filter(|namespace| !namespace.is_empty()).unwrap_or(&self.ctx.namespace)
     }
 
+    async fn access(&self, connection: Connection<'_>) -> Result<Access, String> {
+        self.ctx.secrets.resolve(&self.ctx.account, connection).await.map_err(|failure| failure.message)
+    }
+
     async fn query_prometheus(&self, it: &PromqlMonitor) -> Result<Vec<Subject>, String> {
         let url = promql::query_url(&it.url, &it.query)?;
-        let request = build_request(&url, &it.headers, it.ca_bundle.as_deref())?;
+        let request = self.access(it.connection()).await?.request(&url, None, None)?;
         let response = send(&request, &self.ctx.networks).await.map_err(|failure| failure.to_string())?;
         promql::parse_response(&response)
     }
 
     /// Returns the response to a request, or `None` while the operator connects to the cluster of the Service.
     async fn send_request(&mut self, it: &HttpMonitor) -> Result<Option<Vec<Subject>>, String> {
+        let access = self.access(it.connection()).await?;
         let (mut cluster_name, mut service_cluster) = (String::new(), None);
         let request: BoxFuture<'_, Result<Result<Value, RequestFailure>, String>> = if let Some(service) = &it.service {
-            let request = ServiceRequest::new(service, &self.ctx.namespace, None, &it.headers, None)?;
+            let request = ServiceRequest::new(service, &self.ctx.namespace, None, &access.headers, None)?;
             let MonitorCluster { name, connection } = self.cluster.borrow_and_update().clone();
             let Some(cluster) = connection? else { return Ok(None) };
             let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
             (cluster_name, service_cluster) = (name, Some(cluster));
             async move { request.send(&client).await.map_err(|failure| failure.message) }.boxed()
         } else {
-            let request = build_request(it.url.as_deref().unwrap_or_default(), &it.headers, it.ca_bundle.as_deref())?;
+            let request = access.request(it.url.as_deref().unwrap_or_default(), None, None)?;
             let networks = &self.ctx.networks;
             async move { Ok(send(&request, networks).await) }.boxed()
         };
@@ -281,11 +286,6 @@ impl Fetcher {
 /// Returns the response that stands for a failed request.
 pub(crate) fn empty_response(error: &str) -> Value {
     json!({"status": 0, "headers": {}, "body": "", "json": null, "error": error})
-}
-
-fn build_request(url: &str, headers: &[Header], ca_bundle: Option<&str>) -> Result<Request, String> {
-    let headers = headers.iter().map(|Header { name, value }| (name.as_str(), value.as_str()));
-    Request::new(url, None, headers, None, ca_bundle.map(str::to_owned))
 }
 
 /// Returns the named object, with the value null if it does not exist, or all objects with the labels.

@@ -59,6 +59,8 @@ pub struct MonitorContext {
     pub scope: Scope,
     /// Networks that requests can reach.
     pub networks: Networks,
+    /// Source of the credentials and certificates of requests.
+    pub secrets: crate::connection::Secrets,
     /// Function that wakes the run when an alert may have changed.
     pub wake: Arc<dyn Fn() + Send + Sync>,
 }
@@ -327,6 +329,7 @@ mod tests {
             observed_until: BTreeMap::new(),
             scope: Scope::new(),
             networks: Networks::allow_all(),
+            secrets: crate::connection::Secrets::default(),
             wake: Arc::new(|| {}),
         };
         let (_sender, cluster) = watch::channel(MonitorCluster { name: String::new(), connection: Ok(None) });

@@ -14,7 +14,8 @@ pub(super) fn query_url(base: &str, query: &str) -> Result<String, String> {
     let mut url: reqwest::Url = base.parse().map_err(|error| format!("promql.url: {error}"))?;
     let path = format!("{}/api/v1/query", url.path().trim_end_matches('/'));
     url.set_path(&path);
-    url.query_pairs_mut().append_pair("query", query);
+    // Thanos would otherwise omit the data of an unavailable store, and no alert would fire. Prometheus ignores the parameter.
+    url.query_pairs_mut().append_pair("query", query).append_pair("partial_response", "false");
     Ok(url.into())
 }
 
@@ -25,6 +26,9 @@ pub(super) fn query_url(base: &str, query: &str) -> Result<String, String> {
 /// Returns the error of Prometheus, or an error if the response is not from Prometheus.
 pub(super) fn parse_response(response: &Value) -> Result<Vec<Subject>, String> {
     let (status, body) = (&response["status"], &response["json"]);
+    if matches!(status.as_u64(), Some(401 | 403)) {
+        return Err(format!("the server refused the query with status {status}; set the credentials in promql.auth"));
+    }
     if body["status"] == "error" {
         return Err(format!("Prometheus rejected the query: {}", body["error"].as_str().unwrap_or("without a reason")));
     }
@@ -42,6 +46,9 @@ pub(super) fn parse_response(response: &Value) -> Result<Vec<Subject>, String> {
     }
     let data = &body["data"];
     match data["resultType"].as_str() {
+        Some("vector") if data["result"].as_array().into_iter().flatten().any(|it| it.get("histogram").is_some()) => {
+            Err("the query returns a native histogram; select a number, for example with histogram_quantile".into())
+        }
         Some("vector") => Ok(data["result"].as_array().into_iter().flatten().map(to_subject).collect()),
         Some("scalar") => {
             let value = parse_sample(&data["result"]);
@@ -72,7 +79,7 @@ mod tests {
 
     #[test]
     fn query_is_escaped_for_each_base_url() {
-        let expected = "http://prom:9090/api/v1/query?query=up%7Bjob%3D%22a+b%22%7D";
+        let expected = "http://prom:9090/api/v1/query?query=up%7Bjob%3D%22a+b%22%7D&partial_response=false";
         assert_eq!(query_url("http://prom:9090", "up{job=\"a b\"}").unwrap(), expected);
         assert!(query_url("http://prom/x/", "up").unwrap().starts_with("http://prom/x/api/v1/query?"));
         assert!(query_url("prom", "up").is_err());
@@ -100,5 +107,14 @@ mod tests {
         assert_eq!(super::parse_response(&undecodable).unwrap_err(), "failed to decode the body");
         let matrix = response(json!({"status": "success", "data": {"resultType": "matrix", "result": []}}));
         assert!(super::parse_response(&matrix).unwrap_err().contains("returns matrix"));
+    }
+
+    #[test]
+    fn missing_login_and_native_histogram_name_their_cure() {
+        let histogram = serde_json::json!({"resultType": "vector", "result": [{"metric": {}, "histogram": [1, {}]}]});
+        for (status, data, cure) in [(401, Value::Null, "promql.auth"), (200, histogram, "histogram_quantile")] {
+            let response = serde_json::json!({"status": status, "json": {"status": "success", "data": data}});
+            assert!(parse_response(&response).is_err_and(|error| error.contains(cure)), "{response}");
+        }
     }
 }

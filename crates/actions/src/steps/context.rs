@@ -70,6 +70,8 @@ impl RunIdentity {
 /// Settings of the operator that apply to all steps.
 #[derive(Clone, Debug, Default)]
 pub struct StepSettings {
+    /// Source of the credentials and certificates of requests.
+    pub secrets: crate::connection::Secrets,
     /// Networks that requests of `http` steps can reach.
     pub networks: Networks,
     /// Image of the operator, which also contains the workers of loads and the program that packs artifacts.

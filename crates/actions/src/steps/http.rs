@@ -12,7 +12,7 @@ use super::{
 };
 use soak_api::{
     Reason,
-    spec::step::{Header, HttpService, HttpStep, ResourceRef, StepSpec},
+    spec::step::{HttpService, HttpStep, ResourceRef, StepSpec},
 };
 use soak_expr::{Condition, Scope};
 use soak_limits::clock;
@@ -24,10 +24,7 @@ const DEFAULT_EXPECTATION: &str = "response.status < 400";
 impl StepKind for HttpStep {
     /// Sends the request and waits for the response. A lost response fails the attempt, and only `retry` starts another.
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
-        let request = match ctx.render(&self.templates()).and_then(|rendered| {
-            build_request(rendered, self, &ctx.run.namespace)
-                .map_err(|problem| StepResult::failed(Reason::Invalid, format!("{}.http.{problem}", ctx.step.field)))
-        }) {
+        let request = match Box::pin(build_request(ctx, self)).await {
             Ok(request) => request,
             Err(result) => return StartedStep::finished(result),
         };
@@ -93,26 +90,43 @@ enum HttpRequest {
     Service(ServiceRequest),
 }
 
-fn build_request(mut rendered: Value, step: &HttpStep, namespace: &str) -> Result<HttpRequest, String> {
+async fn build_request(ctx: &StepContext<'_>, step: &HttpStep) -> Result<HttpRequest, StepResult> {
+    let in_step = |problem: String| format!("{}.http.{problem}", ctx.step.field);
+    let invalid = |problem| StepResult::failed(Reason::Invalid, in_step(problem));
+    let rendered = parse_rendered(ctx.render(&step.templates())?, step).map_err(invalid)?;
+    let access = ctx.settings.secrets.resolve(&ctx.run.account(), rendered.connection()).await;
+    let access = access.map_err(|RequestFailure { reason, message, transient }| {
+        if transient {
+            StepResult::transient(reason, in_step(message))
+        } else {
+            StepResult::failed(reason, in_step(message))
+        }
+    })?;
+    let (method, HttpStep { url, service, body, .. }) = (step.method.as_deref(), rendered);
+    let request = match service {
+        Some(service) => {
+            ServiceRequest::new(&service, &ctx.run.namespace, method, &access.headers, body).map(HttpRequest::Service)
+        }
+        None => access.request(&url.unwrap_or_default(), method, body).map(HttpRequest::Url),
+    };
+    request.map_err(invalid)
+}
+
+/// Returns the fields of a step after the evaluation of their expressions, which can return numbers for strings.
+fn parse_rendered(mut rendered: Value, step: &HttpStep) -> Result<HttpStep, String> {
     for field in ["url", "body", "caBundle"] {
         coerce_to_string(&mut rendered[field]);
     }
-    rendered["headers"].as_array_mut().into_iter().flatten().for_each(|header| coerce_all_to_strings(Some(header)));
-    let text = |field: &str| rendered[field].as_str().map(str::to_owned);
-    let headers: Vec<Header> =
-        serde_json::from_value(rendered["headers"].clone()).map_err(|error| format!("headers: {error}"))?;
+    for header in rendered["headers"].as_array_mut().into_iter().flatten() {
+        let fields = header.as_object_mut().into_iter().flatten();
+        fields.filter(|(name, _)| *name != "valueFrom").for_each(|(_, value)| coerce_to_string(value));
+    }
     if step.body.is_some() && rendered["body"].is_null() {
         return Err("body: the expression must not return null".into());
     }
-    let method = step.method.as_deref();
-    if step.service.is_some() {
-        let body = text("body");
-        let service = parse_service(rendered["service"].take())?;
-        return ServiceRequest::new(&service, namespace, method, &headers, body).map(HttpRequest::Service);
-    }
-    let headers = headers.iter().map(|Header { name, value }| (name.as_str(), value.as_str()));
-    Request::new(&text("url").unwrap_or_default(), method, headers, text("body"), text("caBundle"))
-        .map(HttpRequest::Url)
+    let service = step.service.as_ref().map(|_| parse_service(rendered["service"].take())).transpose()?;
+    let fields = serde_json::from_value(rendered).map_err(|error| format!("headers, auth or tls: {error}"))?;
+    Ok(HttpStep { service, ..fields })
 }
 
 fn parse_service(mut rendered: Value) -> Result<HttpService, String> {

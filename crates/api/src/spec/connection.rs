@@ -90,6 +90,32 @@ pub struct Tls {
     pub insecure_skip_verify: bool,
 }
 
+/// Fields of a step, probe or monitor that say how it connects.
+#[derive(Clone, Copy, Debug)]
+pub struct Connection<'a> {
+    /// Headers of the request.
+    pub headers: &'a [RequestHeader],
+    /// Credentials.
+    pub auth: Option<&'a Auth>,
+    /// Certificates.
+    pub tls: Option<&'a Tls>,
+    /// Short form of `tls.caBundle`.
+    pub ca_bundle: Option<&'a str>,
+}
+
+impl Connection<'_> {
+    /// Checks that each value has one source.
+    pub fn check(&self) -> Result<(), Problem> {
+        self.headers.iter().try_for_each(RequestHeader::check).map_err(|(_, problem)| ("headers", problem))?;
+        self.auth.map_or(Ok(()), Auth::check).map_err(|(_, problem)| ("auth", problem))?;
+        self.tls.map_or(Ok(()), Tls::check).map_err(|(_, problem)| ("tls", problem))?;
+        if self.tls.is_some() && self.ca_bundle.is_some() {
+            return Err(("caBundle", "must not be set together with tls; move it to tls.caBundle"));
+        }
+        Ok(())
+    }
+}
+
 /// Path of an invalid field below the checked value, and what the field accepts. The schema has no rules for these fields, because each
 /// rule slows down all writes of a run.
 pub type Problem = (&'static str, &'static str);

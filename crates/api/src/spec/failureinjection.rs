@@ -13,9 +13,13 @@ use super::{
     fault::{Fault, FaultBody},
     phase::exactly_one,
     selector,
-    step::{Header, MAX_EXPRESSION_BYTES, ResourceRef, is_false},
+    step::{MAX_EXPRESSION_BYTES, ResourceRef, is_false},
 };
-use crate::{Duration, status::injection::FailureInjectionStatus};
+use crate::{
+    Duration,
+    spec::connection::{Auth, Connection, RequestHeader, Tls},
+    status::injection::FailureInjectionStatus,
+};
 
 /// Selector for the objects that a fault affects.
 #[serde_with::skip_serializing_none]
@@ -60,6 +64,38 @@ pub struct TargetSelector {
     /// Percentage of the matching objects to select at random, from 1 to 100. The number of objects is rounded up.
     #[schemars(range(min = 1, max = 100))]
     pub percent: Option<u32>,
+    /// Place that all targets share: `Node` or `Zone`. The operator chooses one at random, and selects all matching pods there, or `count` or
+    /// `percent` of them. Only for pods. `Zone` needs `get` on nodes, unless the pods have the label `topology.kubernetes.io/zone`.
+    pub group_by: Option<Topology>,
+}
+
+/// Place of a pod.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Topology {
+    /// Node of the pod.
+    Node,
+    /// Zone of the pod's node.
+    Zone,
+}
+
+/// Time of day that repeats each week.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct WeeklyTime {
+    /// Days on which the time starts, such as `Fri` or `Saturday`. Defaults to all days.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 7), inner(length(max = 9)))]
+    pub days: Vec<String>,
+    /// Start, such as `"09:00"`. Defaults to midnight.
+    #[schemars(length(max = 5))]
+    pub from: Option<String>,
+    /// End, which is on the next day unless it is later than `from`. Defaults to midnight.
+    #[schemars(length(max = 5))]
+    pub until: Option<String>,
+    /// IANA time zone, such as `Europe/Berlin`. Defaults to UTC.
+    #[schemars(length(max = 64))]
+    pub time_zone: Option<String>,
 }
 
 /// HTTP request from the operator, with a condition on the response.
@@ -78,7 +114,13 @@ pub struct Probe {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
-    pub headers: Vec<Header>,
+    pub headers: Vec<RequestHeader>,
+    /// Credentials from a Secret, which the service account must be able to read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auth: Option<Box<Auth>>,
+    /// Certificates for a URL with the scheme `https`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<Box<Tls>>,
     /// Body of the request. It can contain expressions on `object`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16384))]
@@ -87,6 +129,13 @@ pub struct Probe {
     /// `object` is the possible target, or the object in `objectRef`. Without a response within 3s, the probe fails, except in `effect`.
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub success_condition: String,
+}
+
+impl Probe {
+    /// Returns the fields that say how the request connects.
+    pub fn connection(&self) -> Connection<'_> {
+        Connection { headers: &self.headers, auth: self.auth.as_deref(), tls: self.tls.as_deref(), ca_bundle: None }
+    }
 }
 
 /// Criteria for the recovery of the system from a fault.
@@ -216,6 +265,10 @@ pub struct FailureInjectionSpec {
     /// Maximum delay of the start. If the fault can't be injected by then, for example because another injection affects the same target,
     /// the injection fails. Defaults to 5m.
     pub starting_deadline: Option<Duration>,
+    /// Times in which the fault must not start. An injection that is due then ends as `Skipped`. A fault that is already active continues.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub forbidden_times: Vec<WeeklyTime>,
     /// Policy if no object matches `target`. `Fail` (default): the injection fails. `Skip`: it ends as `Skipped`. `Wait`: it waits for a
     /// matching object until its starting deadline.
     #[serde(default)]

@@ -7,9 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     selector,
-    step::{Header, HttpService, MAX_EXPRESSION_BYTES},
+    step::{HttpService, MAX_EXPRESSION_BYTES},
 };
-use crate::Duration;
+use crate::{
+    Duration,
+    spec::connection::{Auth, Connection, RequestHeader, Tls},
+};
 
 /// Maximum number of monitors per run.
 pub const MAX_MONITORS: u32 = 16;
@@ -192,11 +195,29 @@ pub struct PromqlMonitor {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
-    pub headers: Vec<Header>,
+    pub headers: Vec<RequestHeader>,
+    /// Credentials from a Secret, which the service account must be able to read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auth: Option<Box<Auth>>,
+    /// Certificates for a URL with the scheme `https`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<Box<Tls>>,
     /// PEM certificates of the certificate authorities that are trusted in addition to the public ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 65536))]
     pub ca_bundle: Option<String>,
+}
+
+impl PromqlMonitor {
+    /// Returns the fields that say how the request connects.
+    pub fn connection(&self) -> Connection<'_> {
+        Connection {
+            headers: &self.headers,
+            auth: self.auth.as_deref(),
+            tls: self.tls.as_deref(),
+            ca_bundle: self.ca_bundle.as_deref(),
+        }
+    }
 }
 
 /// Monitor for the response to an HTTP request. Its default alert is `Unavailable`.
@@ -214,10 +235,28 @@ pub struct HttpMonitor {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
-    pub headers: Vec<Header>,
+    pub headers: Vec<RequestHeader>,
+    /// Credentials from a Secret, which the service account must be able to read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auth: Option<Box<Auth>>,
+    /// Certificates for a URL with the scheme `https`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<Box<Tls>>,
     /// PEM certificates of the certificate authorities that are trusted in addition to the public ones.
     #[schemars(length(max = 65536))]
     pub ca_bundle: Option<String>,
+}
+
+impl HttpMonitor {
+    /// Returns the fields that say how the request connects.
+    pub fn connection(&self) -> Connection<'_> {
+        Connection {
+            headers: &self.headers,
+            auth: self.auth.as_deref(),
+            tls: self.tls.as_deref(),
+            ca_bundle: self.ca_bundle.as_deref(),
+        }
+    }
 }
 
 /// Check that runs alongside the steps, from the start to the end of the run.

@@ -27,8 +27,8 @@ pub struct Notifications {
     #[serde(default, rename = "type")]
     pub type_: ReceiverType,
     /// Name of a Secret in the namespace of the run, which the run's service account can read. The key `url` has the URL of the server, and
-    /// the optional key `token` a bearer token. The optional key `ca.crt` has PEM certificates of certificate authorities that are trusted
-    /// in addition to the public ones.
+    /// the other keys are optional: `token` for a bearer token, or `username` and `password`; `ca.crt` for a private certificate authority;
+    /// `tls.crt` and `tls.key` for a certificate of the client.
     #[schemars(length(min = 1, max = 253), regex(pattern = "^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$"))]
     pub secret_name: String,
     /// JSON body of the requests to a webhook. Strings can contain `${...}` with the variables `notification`, `run` and `params`. Defaults to

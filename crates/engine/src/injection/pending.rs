@@ -83,6 +83,10 @@ impl InjectionMachine<'_> {
             let message = format!("The injection did not start within {}{cause}", plan.starting_deadline);
             return self.finish(InjectionPhase::Failed, Reason::StartingDeadlineExceeded, &message);
         }
+        if let Some(index) = plan.forbidden_times.iter().position(|time| time.contains(self.now)) {
+            let message = format!("The injection was due in spec.forbiddenTimes[{index}], so no fault was injected");
+            return self.finish(InjectionPhase::Skipped, Reason::ForbiddenTime, &message);
+        }
         if let Some(cause) = &self.observations.kill_switch {
             return self.set_message(Reason::Halted, cause);
         }

@@ -78,6 +78,8 @@ pub fn connect(mut config: Config) -> kube::Result<Client> {
     config.default_retry = soak_api::test_switches::is_disabled("post-retry-off");
     config.connect_timeout = Some(CONNECT_TIMEOUT);
     config.read_timeout = None;
+    config.proxy_url =
+        super::proxy::choose(&config.cluster_url, config.proxy_url.take(), |name| std::env::var(name).ok());
     config.write_timeout = Some(CALL_DEADLINE);
     let namespace = config.default_namespace.clone();
     let raw = Client::try_from(config)?;

@@ -21,10 +21,11 @@ pub mod success_cache;
 pub mod watches;
 
 pub mod kubeconfig;
+mod proxy;
 mod remote;
 mod watch_loop;
 
-pub use watch_loop::{WATCH_TIMEOUT_SECONDS, watch_backoff};
+pub use watch_loop::{WATCH_TIMEOUT_SECONDS, adapt_list, watch_backoff};
 
 use std::{io, sync::Arc};
 

@@ -11,7 +11,7 @@ use kube::{
     Api, Resource,
     runtime::{
         utils::{Backoff, ResetTimerBackoff},
-        watcher::{self, Event, ExponentialBackoff, watcher},
+        watcher::{self, Event, ExponentialBackoff, InitialListStrategy, watcher},
     },
 };
 use serde::de::DeserializeOwned;
@@ -42,7 +42,7 @@ pub(super) struct WatchSelector {
     pub(super) labels: Option<String>,
     pub(super) fields: Option<String>,
     /// Whether the API server sends each object of the initial list as an event. A large object then doesn't hide the
-    /// others. The API server of the operator's own cluster supports this.
+    /// others. If the API server refuses this, the watch lists pages.
     pub(super) streamed: bool,
     /// Number of objects in a page of a list. Defaults to [`PAGE_SIZE`]. Pages become smaller if they are too large to be read.
     pub(super) page_size: Option<u32>,
@@ -88,10 +88,7 @@ pub(super) async fn watch_objects<K>(
             if matches!(event, Ok(Event::Init)) {
                 list_at = regular_list_at;
             }
-            if let (Err(error), Some(size @ 2..)) = (&event, config.page_size)
-                && limits::is_too_large(error)
-            {
-                config.page_size = Some((size / 4).max(1));
+            if event.as_ref().is_err_and(|error| adapt_list(&mut config, error)) {
                 break;
             }
             let event = event.map_err(|error| classify_watch_error(&error));
@@ -118,6 +115,21 @@ pub(super) async fn watch_objects<K>(
             }
         }
     }
+}
+
+/// Changes how a watch lists its objects if that avoids an error. Returns whether the watch must start again with the new configuration.
+///
+/// Streaming lists are off by default before Kubernetes 1.34, and need a recent etcd.
+pub fn adapt_list(config: &mut watcher::Config, error: &watcher::Error) -> bool {
+    let is_refused = || ["sendInitialEvents", "RequestWatchProgress"].iter().any(|it| error.to_string().contains(it));
+    if config.initial_list_strategy == InitialListStrategy::StreamingList && is_refused() {
+        config.initial_list_strategy = InitialListStrategy::ListWatch;
+    } else if let Some(size @ 2..) = config.page_size.filter(|_| limits::is_too_large(error)) {
+        config.page_size = Some((size / 4).max(1));
+    } else {
+        return false;
+    }
+    true
 }
 
 /// Consecutive failures of the same class.

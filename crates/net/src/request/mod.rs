@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use hyper::body::{Body, Bytes};
 use reqwest::{
-    Certificate, Client, Method, Url,
+    Client, ClientBuilder, Method, Url,
     header::{HeaderMap, HeaderName, HeaderValue},
     redirect,
 };
@@ -37,7 +37,7 @@ pub struct Request {
     method: Method,
     headers: HeaderMap,
     body: Option<String>,
-    authority: Option<String>,
+    tls: soak_tls::Settings,
     follows_redirects: bool,
 }
 
@@ -62,7 +62,14 @@ impl Request {
             return Err(format!("url: the scheme must be http or https, not {}", url.scheme()));
         }
         let (method, headers) = (parse_method(method)?, parse_headers(headers)?);
-        Ok(Self { url, method, headers, body, authority, follows_redirects: true })
+        let tls = soak_tls::Settings { authorities: authority, ..soak_tls::Settings::default() };
+        Ok(Self { url, method, headers, body, tls, follows_redirects: true })
+    }
+
+    /// Returns the request with these certificates.
+    #[must_use]
+    pub fn with_tls(self, tls: soak_tls::Settings) -> Self {
+        Self { tls, ..self }
     }
 
     /// Returns the request with the redirect of the server as its response. Clients follow most redirects of a `POST` request with `GET`,
@@ -126,18 +133,18 @@ impl RequestFailure {
 }
 
 fn http_client(
-    authority: Option<&str>,
+    tls: &soak_tls::Settings,
     follows_redirects: bool,
     networks: &Networks,
 ) -> Result<Client, RequestFailure> {
     let slot = networks.shared_client();
-    let is_shared = authority.is_none() && follows_redirects;
+    let is_shared = tls.is_default() && follows_redirects;
     if let (true, Some(client)) = (is_shared, slot.get()) {
         return Ok(client.clone());
     }
     // An error means that a provider is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let mut builder = Client::builder()
+    let builder = Client::builder()
         .user_agent(concat!("soak-operator/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(CONNECT_TIMEOUT)
         // Each request must connect in the same way as a new client.
@@ -151,11 +158,8 @@ fn http_client(
             let networks = networks.clone();
             move |attempt| if follows_redirects { check_redirect(attempt, &networks) } else { attempt.stop() }
         }));
-    if let Some(authority) = authority {
-        let certificates = Certificate::from_pem_bundle(authority.as_bytes())
-            .map_err(|error| RequestFailure::permanent(Reason::Invalid, format!("caBundle: {error}")))?;
-        builder = builder.tls_certs_merge(certificates);
-    }
+    let builder =
+        with_access(builder, tls, networks).map_err(|problem| RequestFailure::permanent(Reason::Invalid, problem))?;
     let client = builder.build().map_err(|error| {
         RequestFailure::permanent(
             Reason::InfrastructureError,
@@ -165,6 +169,12 @@ fn http_client(
     Ok(if is_shared { slot.get_or_init(|| client).clone() } else { client })
 }
 
+/// Adds the certificates of a spec and the proxy of the administrator.
+fn with_access(builder: ClientBuilder, tls: &soak_tls::Settings, networks: &Networks) -> Result<ClientBuilder, String> {
+    let builder = networks.proxy().into_iter().fold(builder, ClientBuilder::proxy);
+    Ok(if tls.is_default() { builder } else { builder.tls_backend_preconfigured(tls.client_config("http/1.1")?) })
+}
+
 /// Returns a client for servers other than API servers. Each call ends within `timeout`. The client follows no
 /// redirects, and connects to a host name only if the name resolves to an allowed address. The caller must check hosts
 /// that are addresses with [`Networks::check_host`].
@@ -172,9 +182,18 @@ fn http_client(
 /// # Errors
 ///
 /// Returns an error if TLS can't be set up.
-pub fn bounded_client(timeout: Duration, networks: &Networks) -> Result<Client, reqwest::Error> {
+pub fn bounded_client(timeout: Duration, networks: &Networks) -> Result<Client, String> {
+    bounded_client_with(&soak_tls::Settings::default(), timeout, networks)
+}
+
+/// Like [`bounded_client`], with other certificates than the public ones.
+///
+/// # Errors
+///
+/// Returns an error if TLS can't be set up.
+pub fn bounded_client_with(tls: &soak_tls::Settings, timeout: Duration, networks: &Networks) -> Result<Client, String> {
     let _ = rustls::crypto::ring::default_provider().install_default();
-    Client::builder()
+    let builder = Client::builder()
         .user_agent(concat!("soak-operator/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(CONNECT_TIMEOUT.min(timeout))
         .timeout(timeout)
@@ -184,8 +203,8 @@ pub fn bounded_client(timeout: Duration, networks: &Networks) -> Result<Client, 
         .default_headers(HeaderMap::from_iter([(TENANT_HEADER, TENANT_HEADER_VALUE)]))
         .no_proxy()
         .dns_resolver(networks.clone())
-        .redirect(redirect::Policy::none())
-        .build()
+        .redirect(redirect::Policy::none());
+    with_access(builder, tls, networks)?.build().map_err(|error| root_cause(&error))
 }
 
 /// Follows redirects only on the same host, because other hosts must not receive the headers.
@@ -207,11 +226,11 @@ fn check_redirect(attempt: redirect::Attempt<'_>, networks: &Networks) -> redire
 /// ends, see [`memory::reserve`](soak_limits::memory::reserve).
 pub async fn send(request: &Request, networks: &Networks) -> Result<Value, RequestFailure> {
     request.check_host(networks)?;
-    let Request { url, method, headers, body, authority, follows_redirects } = request;
-    let _memory = reserve_memory(headers, &[Some(url.as_str()), body.as_deref(), authority.as_deref()])?;
+    let Request { url, method, headers, body, tls, follows_redirects } = request;
+    let _memory = reserve_memory(headers, &[Some(url.as_str()), body.as_deref()], tls.bytes())?;
     // A new client has a copy of all public certificate authorities, so it is created after the wait.
     let _permit = acquire_permit().await;
-    let client = http_client(authority.as_deref(), *follows_redirects, networks)?;
+    let client = http_client(tls, *follows_redirects, networks)?;
     let mut request = client.request(method.clone(), url.clone()).headers(headers.clone());
     if let Some(body) = body {
         request = request.body(body.clone());
@@ -222,8 +241,9 @@ pub async fn send(request: &Request, networks: &Networks) -> Result<Value, Reque
 
 /// Counts both copies of a request towards the memory of its namespace, because a server can keep the request open for hours. Doesn't wait,
 /// so that the request is not delayed.
-fn reserve_memory(headers: &HeaderMap, parts: &[Option<&str>]) -> Result<CacheMemory, RequestFailure> {
-    let bytes = parts.iter().flatten().map(|part| part.len()).sum::<usize>()
+fn reserve_memory(headers: &HeaderMap, parts: &[Option<&str>], more: usize) -> Result<CacheMemory, RequestFailure> {
+    let bytes = more
+        + parts.iter().flatten().map(|part| part.len()).sum::<usize>()
         + headers.values().map(HeaderValue::len).sum::<usize>();
     let mut memory = CacheMemory::for_current_task();
     memory.resize(2 * bytes).map_err(|error| RequestFailure::out_of_memory(&error))?;

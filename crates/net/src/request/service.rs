@@ -72,7 +72,7 @@ impl ServiceRequest {
     ///
     /// Returns an error if the API server does not respond or rejects the request.
     pub async fn send(&self, client: &Client) -> Result<Result<Value, RequestFailure>, ApiFailure> {
-        let _memory = match reserve_memory(&self.headers, &[self.body.as_deref()]) {
+        let _memory = match reserve_memory(&self.headers, &[self.body.as_deref()], 0) {
             Ok(memory) => memory,
             Err(failure) => return Ok(Err(failure)),
         };

@@ -89,3 +89,14 @@ async fn large_body_is_truncated() {
     assert_eq!(response["body"].as_str().unwrap().len(), MAX_BODY);
     assert_eq!(response["error"], "the body was truncated to 1 MiB");
 }
+
+#[tokio::test]
+async fn proxy_gets_https_requests_except_those_for_its_exceptions() {
+    let (proxy, connections) = server("HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n".into()).await;
+    let (direct, _) = server("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n".into()).await;
+    let secure = direct.replace("http:", "https:");
+    for (url, exceptions, expected) in [(&direct, "", 0), (&secure, "127.0.0.0/8", 0), (&secure, ".svc", 1)] {
+        let _ = send(&parsed(url, "GET"), &Networks::allow_all().with_proxy(&proxy, exceptions).unwrap()).await;
+        assert_eq!(connections.load(Ordering::Relaxed), expected, "{url} without {exceptions}");
+    }
+}

@@ -11,7 +11,7 @@ use crate::{
 use soak_api::{
     Duration, FailureInjectionSpec,
     spec::{
-        failureinjection::{Alternative, FaultEffect, NoTargetPolicy, Probe, Recovery, TargetSelector},
+        failureinjection::{Alternative, FaultEffect, NoTargetPolicy, Probe, Recovery, TargetSelector, Topology},
         fault::{Fault, FaultLifetime},
         selector::{self, Selector},
         step::ResourceRef,
@@ -67,6 +67,8 @@ pub struct TargetPlan {
     pub probe: Option<ProbePlan>,
     /// Number of matching objects to select.
     pub count: TargetCount,
+    /// Place that all targets share.
+    pub group_by: Option<Topology>,
 }
 
 /// State that the system must reach: the effect of the fault, or the recovery from it.
@@ -92,6 +94,7 @@ pub struct InjectionPlan {
     pub duration: Duration,
     /// Maximum delay of the start.
     pub starting_deadline: Duration,
+    pub forbidden_times: Vec<super::ForbiddenTime>,
     /// Reaction if no object matches.
     pub on_no_target: NoTargetPolicy,
     pub effect: Option<SystemState>,
@@ -134,6 +137,7 @@ impl InjectionPlan {
             duration,
             start_at: _,
             starting_deadline,
+            forbidden_times,
             on_no_target,
             effect,
             recovery,
@@ -177,6 +181,11 @@ impl InjectionPlan {
             alternative,
             target,
             starting_deadline: starting_deadline.unwrap_or(DEFAULT_STARTING_DEADLINE),
+            forbidden_times: forbidden_times
+                .iter()
+                .enumerate()
+                .map(super::ForbiddenTime::parse)
+                .collect::<Result<_, _>>()?,
             on_no_target: *on_no_target,
             effect: effect.as_deref().map(parse_effect).transpose()?,
             recovery: recovery.as_deref().map(|it| parse_state(it, "spec.recovery")).transpose()?,
@@ -223,7 +232,8 @@ fn parse_fault(
 }
 
 fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, PlanError> {
-    let TargetSelector { api_version, kind, namespace, name, selector, filter, probe, count, percent } = target;
+    let TargetSelector { api_version, kind, namespace, name, selector, filter, probe, count, percent, group_by } =
+        target;
     let default = fault.hits();
     let named = |given: Option<&String>, default: Option<&str>, field: &str| {
         given.cloned().or(default.map(str::to_owned)).ok_or_else(|| {
@@ -246,7 +256,14 @@ fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, Pl
     if name.is_none() && selector.is_none() && filter.is_none() && probe.is_none() {
         return Err(PlanError::new("spec.target", "at least one of name, selector, filter and probe is required"));
     }
+    if group_by.is_some() && (kind != "Pod" || name.is_some()) {
+        return Err(PlanError::new(
+            "spec.target.groupBy",
+            "requires pods that a selector, a filter or a probe selects",
+        ));
+    }
     Ok(TargetPlan {
+        group_by: *group_by,
         api_version,
         kind,
         namespace: namespace.clone(),
@@ -261,6 +278,7 @@ fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, Pl
         count: match (count, percent) {
             (_, Some(percent)) => TargetCount::Percent(*percent),
             (Some(count), None) => TargetCount::Count(*count),
+            (None, None) if group_by.is_some() => TargetCount::Percent(100),
             (None, None) => TargetCount::Count(1),
         },
     })
@@ -289,6 +307,7 @@ fn parse_state(recovery: &Recovery, path: &str) -> Result<SystemState, PlanError
 }
 
 fn parse_probe(probe: &Probe, path: &str) -> Result<ProbePlan, PlanError> {
+    probe.connection().check().map_err(|(field, problem)| PlanError::new(format!("{path}.{field}"), problem))?;
     let variables = VariableNames::new(["object"]);
     let templates = [("url", Some(&probe.url)), ("body", probe.body.as_ref())];
     for (field, text) in templates.into_iter().filter_map(|(field, text)| Some((field, text?))) {

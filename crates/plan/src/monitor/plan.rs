@@ -204,8 +204,13 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         let problem = format!("must not be set for {} monitors, which connect to an address", source.kind());
         return Err(PlanError::new(format!("{path}.cluster"), problem));
     }
-    if let Source::Http(HttpMonitor { url, service, headers, ca_bundle }) = &source {
-        check_target(url.as_deref(), service.as_ref(), headers, ca_bundle.as_deref())
+    if let Source::Promql(it) = &source {
+        it.connection()
+            .check()
+            .map_err(|(field, problem)| PlanError::new(format!("{path}.promql.{field}"), problem))?;
+    }
+    if let Source::Http(it) = &source {
+        check_target(it.url.as_deref(), it.service.as_ref(), it.connection())
             .map_err(|(field, problem)| PlanError::new(format!("{path}.http.{field}"), problem))?;
     }
     if let Source::PodLogs(logs) = &source {

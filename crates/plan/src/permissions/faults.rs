@@ -23,7 +23,14 @@ fn add_fault(collector: &mut Collector<'_>, parent: &Value, target: &Value) {
     let Some((kind, fault)) = Fault::KINDS.iter().find_map(|kind| Some((*kind, parent.get(*kind)?))) else { return };
     let objects = Objects::referenced(target);
     let pods = Objects { name: target["name"].clone(), ..Objects::pods(&target["namespace"]) };
+    if target["groupBy"] == "Zone" {
+        collector.add_as(Necessity::Expected, &["get"], &Objects::of("v1", "Node"));
+    }
     match kind {
+        "podKill" if fault["evict"] == true => {
+            add_targets(collector, &[], &pods);
+            collector.add_as(necessity_for(&pods), &["create"], &pods.subresource("eviction"));
+        }
         "podKill" => add_targets(collector, &["delete"], &pods),
         "delete" => {
             add_targets(collector, &["delete"], &objects);

@@ -73,6 +73,7 @@ pub fn for_injection(spec: &FailureInjectionSpec) -> Requirements {
         }
         None => faults::add(&mut found.collector("spec", "", &scope), &json!(spec)),
     }
+    secrets::add_requests(&mut found, &json!(spec), &scope);
     found
 }
 

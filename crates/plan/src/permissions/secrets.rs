@@ -24,12 +24,39 @@ pub(super) fn add(found: &mut Requirements, spec: &SoakRunSpec, scope: &Scope) {
         // The run reports a failed connection with a more precise reason.
         found.collector(field, "", scope).add_as(Necessity::Expected, &["get"], &Objects::secret(name));
     }
+    add_requests(found, &json!(spec), scope);
     let necessity = Necessity::Optional(
         "the values of the Secret are not redacted in records, and logs stay out of the status, events and notifications",
     );
     for name in secret_names(spec).iter().filter(|name| connections.iter().all(|(_, other)| other != name)) {
         found.collector("the redaction", "", scope).add_as(necessity, &["get"], &Objects::secret(name));
     }
+}
+
+/// Adds the Secrets and ConfigMaps that the operator reads for the requests of steps, probes and monitors. Loads use their pods instead.
+pub(super) fn add_requests(found: &mut Requirements, value: &Value, scope: &Scope) {
+    for (field, inner) in value.as_object().into_iter().flatten() {
+        if matches!(field.as_str(), "http" | "promql" | "probe") && inner.get("requests").is_none() {
+            let (auth, tls) = (&inner["auth"], &inner["tls"]);
+            let headers = inner["headers"].as_array().into_iter().flatten().map(|header| &header["valueFrom"]);
+            let sources = headers.chain([&auth["bearerToken"], &tls["caBundleFrom"]]);
+            let objects = sources.flat_map(|it| {
+                [("Secret", &it["secretKeyRef"]["name"]), ("ConfigMap", &it["configMapKeyRef"]["name"])]
+            });
+            let secrets = [&auth["basic"], &tls["clientCertificate"]].map(|it| ("Secret", &it["secretName"]));
+            for (kind, name) in objects.chain(secrets).filter(|(_, name)| name.is_string()) {
+                let objects = Objects { name: name.clone(), ..Objects::of("v1", kind) };
+                found.collector(&format!("a request of {field}"), "", scope).add_as(
+                    Necessity::Expected,
+                    &["get"],
+                    &objects,
+                );
+            }
+        } else if !matches!(field.as_str(), "manifest" | "pod" | "job" | "patch") {
+            add_requests(found, inner, scope);
+        }
+    }
+    value.as_array().into_iter().flatten().for_each(|item| add_requests(found, item, scope));
 }
 
 /// Returns the names of the Secrets to which a spec refers. Omits names that depend on more than the parameters.

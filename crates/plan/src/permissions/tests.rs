@@ -64,7 +64,7 @@ fn each_fault_needs_only_verbs_that_reference_names() {
         let (mut found, scope) = (Requirements::default(), Scope::new());
         let target = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "selector": {}});
         for mode in ["Netem", "NetworkPolicy"] {
-            let fault = json!({"restore": true, "drain": true, "mode": mode, "patch": {"template": {}}});
+            let fault = json!({"restore": true, "drain": true, "evict": mode == "Netem", "mode": mode, "patch": {"template": {}}});
             faults::add(&mut found.collector("", "", &scope), &json!({*kind: fault, "target": target}));
         }
         assert_eq!(

@@ -1,28 +1,21 @@
 //! `node`: cordons nodes, and drains them if `drain` is set.
 
-use http::Request;
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
     Api, Resource, ResourceExt,
     api::{DynamicObject, ListParams, PartialObjectMeta},
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::faults::{
-    FaultContext, FaultKind, InjectionError, InjectionLimits, TOO_SLOW, injected, injection_failure, parse_selector,
-    read_failure,
+    FaultContext, FaultKind, InjectionError, InjectionLimits, parse_selector,
     revert::{deletion, fields},
 };
 use soak_api::{
     spec::fault::NodeFault,
     status::injection::{JournalEntry, ObjectRef, RevertAction},
 };
-use soak_net::cluster::{
-    error::{ApiFailure, Class},
-    kinds::uid,
-    object::PatchKind,
-    pages::Pages,
-};
+use soak_net::cluster::{error::ApiFailure, kinds::uid, object::PatchKind, pages::Pages};
 use soak_plan::protocol::injection::EntryObservation;
 
 /// Annotation of pods that the kubelet runs from a file. An eviction deletes only their copy in the API.
@@ -70,40 +63,7 @@ impl FaultKind for NodeFault {
 
     /// Evicts a pod, which respects `PodDisruptionBudget`s.
     async fn inject_once(&self, ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
-        let target = match ctx.resolve(&entry.target).await {
-            Ok(target) => target,
-            Err(failure) => return read_failure(failure),
-        };
-        match target.get().await {
-            Ok(Some(pod)) if uid(&pod) == entry.target.uid => {
-                if pod.metadata.deletion_timestamp.is_some() {
-                    return deletion::check_stopped(&target, &entry.target.uid).await;
-                }
-            }
-            Ok(_) => return injected("the pod no longer exists"),
-            Err(failure) => return read_failure(failure),
-        }
-        if ctx.is_stale() {
-            return EntryObservation::Retrying { message: TOO_SLOW.into() };
-        }
-        let eviction = json!({
-            "apiVersion": "policy/v1", "kind": "Eviction",
-            "metadata": {"name": target.name, "namespace": target.namespace},
-            "deleteOptions": {"preconditions": {"uid": entry.target.uid}},
-        });
-        let url = format!("{}/{}/eviction", target.api().resource_url(), target.name);
-        let request = Request::post(url).header(http::header::CONTENT_TYPE, "application/json");
-        let request = match request.body(serde_json::to_vec(&eviction).unwrap_or_default()) {
-            Ok(request) => request,
-            Err(error) => return injection_failure(&ApiFailure::definite(Class::Invalid, error.to_string())),
-        };
-        match target.client.request::<Value>(request).await.map_err(ApiFailure::from) {
-            Ok(_) => deletion::check_stopped(&target, &entry.target.uid).await,
-            Err(failure) if matches!(failure.class, Class::NotFound | Class::Conflict) => {
-                injected("the pod no longer exists")
-            }
-            Err(failure) => injection_failure(&failure),
-        }
+        deletion::evict_target(ctx, entry, None).await
     }
 }
 

@@ -45,7 +45,14 @@ impl FaultKind for StressFault {
             manifest["metadata"] = json!({"namespace": target.namespace});
             manifest["spec"]["activeDeadlineSeconds"] = json!((until - clock::now() + START_TIMEOUT).num_seconds());
             let affected = Some(object_ref(&target, pod));
-            let (entry, preview) = created::entry_with_preview(ctx, manifest.clone(), index, affected.clone()).await?;
+            let mut result = created::entry_with_preview(ctx, manifest.clone(), index, affected.clone()).await;
+            if let Err(InjectionError::Permanent { message, .. } | InjectionError::Temporary { message, .. }) = &result
+                && message.contains("must specify")
+            {
+                manifest["spec"]["containers"][0]["resources"] = resources_for_quota(self);
+                result = created::entry_with_preview(ctx, manifest.clone(), index, affected.clone()).await;
+            }
+            let (entry, preview) = result?;
             // An admission webhook can add other containers.
             let mut containers = preview.data["spec"]["containers"].as_array().into_iter().flatten();
             let container = containers.find(|container| container["name"] == CONTAINER);
@@ -67,6 +74,14 @@ impl FaultKind for StressFault {
         });
         Ok(entries)
     }
+}
+
+/// Returns limits that fit the load, for a quota that requires them. The requests are small, because the node must not refuse the pod.
+fn resources_for_quota(fault: &StressFault) -> Value {
+    let smallest = json!({"cpu": "100m", "memory": "32Mi", "ephemeral-storage": "32Mi"});
+    let resources =
+        json!({"requests": {"cpu": "10m", "memory": "16Mi", "ephemeral-storage": "1Mi"}, "limits": smallest});
+    raise_limits(fault, &resources).unwrap_or(resources)
 }
 
 /// Returns the resources of the stress container with higher limits, or `None` if its limits allow the load. Default limits come from a

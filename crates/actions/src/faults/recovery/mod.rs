@@ -95,7 +95,7 @@ async fn check_effect_probe(ctx: &FaultContext<'_>, effect: Option<&SystemState>
     {
         return Ok(());
     }
-    probe::send_probe(&ctx.settings.networks, plan, scope, Absence::Fails).await.map(drop).map_err(|error| {
+    probe::send_probe(ctx, plan, scope, Absence::Fails).await.map(drop).map_err(|error| {
         let message = format!("spec.effect.probe gets no response even without the fault: {error}");
         InjectionError::Temporary { reason: Reason::ConnectionFailed, message }
     })
@@ -268,7 +268,7 @@ async fn check_conditions(
         }
     }
     if let Some(plan) = &state.probe {
-        match probe::send_probe(&ctx.settings.networks, plan, scope, absence).await {
+        match probe::send_probe(ctx, plan, scope, absence).await {
             Ok(true) => {}
             Ok(false) => return Err(format!("`{}` is not true yet", plan.success_condition.source())),
             Err(message) => return Err(message),

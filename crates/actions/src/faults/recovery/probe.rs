@@ -9,10 +9,7 @@ use crate::{faults::FaultContext, monitors::empty_response};
 use soak_api::text;
 use soak_expr::{Scope, body_error, render_text};
 use soak_limits::{clock, fair};
-use soak_net::{
-    networks::Networks,
-    request::{self, Request},
-};
+use soak_net::request;
 use soak_plan::injection::ProbePlan;
 
 /// Maximum duration of one request.
@@ -45,7 +42,7 @@ pub(crate) async fn filter_by_probe(
         .map(|object| async {
             let scope = Scope::new().with("object", serde_json::to_value(&object).unwrap_or_default());
             // Each response needs memory.
-            let result = send_probe(&ctx.settings.networks, plan, scope, Absence::Fails);
+            let result = send_probe(ctx, plan, scope, Absence::Fails);
             let result = fair::run_for_namespace(ctx.injection.namespace.clone(), result).await;
             // A server can return thousands of objects in one page.
             (object, result.map_err(|message| text::cut(&message, text::MESSAGE)))
@@ -64,7 +61,7 @@ pub(crate) async fn filter_by_probe(
 
 /// Sends one request and returns whether the response meets the success condition. `scope` has the variable `object`.
 pub(crate) async fn send_probe(
-    networks: &Networks,
+    ctx: &FaultContext<'_>,
     plan: &ProbePlan,
     scope: Scope,
     absence: Absence,
@@ -72,11 +69,12 @@ pub(crate) async fn send_probe(
     let text = |text: &str| render_text(text, &scope).map_err(|error| error.to_string());
     let probe = &plan.probe;
     let body = probe.body.as_deref().map(text).transpose()?;
-    let headers = probe.headers.iter().map(|header| (header.name.as_str(), header.value.as_str()));
-    let request = Request::new(&text(&probe.url)?, probe.method.as_deref(), headers, body, None)?;
+    let access = ctx.settings.secrets.resolve(&ctx.injection.account(), probe.connection()).await;
+    let request =
+        access.map_err(|failure| failure.message)?.request(&text(&probe.url)?, probe.method.as_deref(), body)?;
     let result = loop {
         let sent_at = clock::now();
-        let result = tokio::time::timeout(TIMEOUT, request::send(&request, networks)).await;
+        let result = tokio::time::timeout(TIMEOUT, request::send(&request, &ctx.settings.networks)).await;
         if !clock::was_paused_since(sent_at) {
             break result;
         }

@@ -2,10 +2,16 @@
 
 use crate::faults::{FaultContext, TOO_SLOW, injected, injection_failure, not_started, read_failure};
 use chrono::{DateTime, Utc};
+use http::Request;
 use kube::api::DynamicObject;
+use serde_json::{Value, json};
 use soak_api::status::injection::JournalEntry;
 use soak_limits::clock;
-use soak_net::cluster::{kinds::uid, object::ObjectClient};
+use soak_net::cluster::{
+    error::{ApiFailure, Class},
+    kinds::uid,
+    object::ObjectClient,
+};
 use soak_plan::protocol::injection::EntryObservation;
 
 /// Deletes the recorded object and returns whether it has stopped.
@@ -33,6 +39,48 @@ pub(crate) async fn delete_target(
     }
     match target.delete_by_uid(expected_uid, grace_seconds).await {
         Ok(()) => check_stopped(&target, expected_uid).await,
+        Err(failure) => injection_failure(&failure),
+    }
+}
+
+/// Evicts the recorded pod and returns whether it has stopped. While a disruption budget blocks this, the API server asks for a retry.
+pub(crate) async fn evict_target(
+    ctx: &FaultContext<'_>,
+    entry: &JournalEntry,
+    grace_seconds: Option<u32>,
+) -> EntryObservation {
+    let target = match ctx.resolve(&entry.target).await {
+        Ok(target) => target,
+        Err(failure) => return read_failure(failure),
+    };
+    match target.get().await {
+        Ok(Some(pod)) if uid(&pod) == entry.target.uid => {
+            if pod.metadata.deletion_timestamp.is_some() {
+                return check_stopped(&target, &entry.target.uid).await;
+            }
+        }
+        Ok(_) => return injected("the pod no longer exists"),
+        Err(failure) => return read_failure(failure),
+    }
+    if ctx.is_stale() {
+        return EntryObservation::Retrying { message: TOO_SLOW.into() };
+    }
+    let eviction = json!({
+        "apiVersion": "policy/v1", "kind": "Eviction",
+        "metadata": {"name": target.name, "namespace": target.namespace},
+        "deleteOptions": {"preconditions": {"uid": entry.target.uid}, "gracePeriodSeconds": grace_seconds},
+    });
+    let url = format!("{}/{}/eviction", target.api().resource_url(), target.name);
+    let request = Request::post(url).header(http::header::CONTENT_TYPE, "application/json");
+    let request = match request.body(serde_json::to_vec(&eviction).unwrap_or_default()) {
+        Ok(request) => request,
+        Err(error) => return injection_failure(&ApiFailure::definite(Class::Invalid, error.to_string())),
+    };
+    match target.client.request::<Value>(request).await.map_err(ApiFailure::from) {
+        Ok(_) => check_stopped(&target, &entry.target.uid).await,
+        Err(failure) if matches!(failure.class, Class::NotFound | Class::Conflict) => {
+            injected("the pod no longer exists")
+        }
         Err(failure) => injection_failure(&failure),
     }
 }

@@ -89,13 +89,7 @@ pub(crate) async fn entry(
     let node = node.ok_or_else(|| temporary(format!("{title} is not scheduled yet")))?;
     let container = match request.container {
         Some(name) => name.to_owned(),
-        None => parsed_pod
-            .spec
-            .iter()
-            .flat_map(|spec| &spec.containers)
-            .map(|it| it.name.clone())
-            .next()
-            .unwrap_or_default(),
+        None => crate::declared_containers::application(&parsed_pod).unwrap_or_default().to_owned(),
     };
     let exists = parsed_pod
         .spec

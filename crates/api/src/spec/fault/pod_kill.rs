@@ -16,10 +16,15 @@ pub struct PodKillFault {
     /// Whether to delete the pods immediately, as `kubectl delete --force` does. Must not be set together with `gracePeriod`.
     #[serde(default, skip_serializing_if = "is_false")]
     pub force: bool,
+    /// Whether to evict the pods, as `kubectl drain` does. The fault then waits for up to a minute while a `PodDisruptionBudget` blocks it. A
+    /// deletion ignores the budget.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub evict: bool,
 }
 
 impl FaultSpec for PodKillFault {
-    const PERMISSIONS: &'static str = "`get`, `list` and `delete` on `pods`";
+    const PERMISSIONS: &'static str =
+        "`get`, `list` and `delete` on `pods`. With `evict`, `create` on `pods/eviction` instead of `delete`";
 
     const TARGET_KIND: Option<(&'static str, &'static str)> = Some(("v1", "Pod"));
 
@@ -28,6 +33,9 @@ impl FaultSpec for PodKillFault {
     }
 
     fn problem(&self) -> Option<(&'static str, String)> {
+        if self.force && self.evict {
+            return Some(("force", "must not be set together with evict".into()));
+        }
         (self.force && self.grace_period.is_some_and(|grace| !grace.is_zero()))
             .then(|| ("force", "must not be set together with gracePeriod".into()))
     }

@@ -41,7 +41,7 @@ pub enum Signal {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProcessFault {
-    /// Name of the container. Defaults to the first container of the pod.
+    /// Name of the container. Defaults to the one that `kubectl exec` uses, but skips the proxy of a service mesh.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub container: Option<String>,

@@ -8,7 +8,7 @@ use super::{FaultLifetime, FaultSpec};
 const QUANTITY: &str = "^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$";
 
 /// Fault that uses CPU, memory or disk on the node of a pod. A separate pod in the namespace of the target generates the load. If the
-/// default limits of the namespace are too low for the load, the pod gets higher limits. If the operator is down, the pod terminates by
+/// default limits of the namespace are too low for the load, or a quota requires limits, the pod gets limits that fit. If the operator is down, the pod terminates by
 /// itself up to a minute after the duration.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]

@@ -87,6 +87,11 @@ impl FaultSpec for ToxiproxyFault {
             format!("{name} must not be negative")
         } else if matches!(type_, "latency" | "slow_close" | "slicer") && self.attributes.values().all(|it| *it == 0) {
             format!("at least one of the attributes {} must be greater than 0", known.join(", "))
+        } else if type_ == "slicer"
+            && self.attributes.get("average_size") <= self.attributes.get("size_variation").or(Some(&0))
+        {
+            // The server would split a packet without end, and crash.
+            "average_size must be greater than size_variation".to_owned()
         } else {
             return None;
         };

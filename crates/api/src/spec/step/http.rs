@@ -5,11 +5,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Behavior, Conditions, HttpService, MAX_EXPRESSION_BYTES, Runner, StartBehavior, StepSpec};
+use crate::spec::connection::{Auth, Connection, RequestHeader, Tls};
 
 /// Default success condition.
 const DEFAULT_EXPECT: &str = "response.status < 400";
 
-/// HTTP header.
+/// HTTP header with its value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 pub struct Header {
     /// Name of the header.
@@ -44,7 +45,13 @@ pub struct HttpStep {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
-    pub headers: Vec<Header>,
+    pub headers: Vec<RequestHeader>,
+    /// Credentials from a Secret, which the service account must be able to read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auth: Option<Box<Auth>>,
+    /// Certificates for a URL with the scheme `https`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<Box<Tls>>,
     /// Body of the request.
     #[schemars(length(max = 65536))]
     pub body: Option<String>,
@@ -55,6 +62,18 @@ pub struct HttpStep {
     /// PEM certificates of the certificate authorities that are trusted in addition to the public ones.
     #[schemars(length(max = 65536))]
     pub ca_bundle: Option<String>,
+}
+
+impl HttpStep {
+    /// Returns the fields that say how the request connects.
+    pub fn connection(&self) -> Connection<'_> {
+        Connection {
+            headers: &self.headers,
+            auth: self.auth.as_deref(),
+            tls: self.tls.as_deref(),
+            ca_bundle: self.ca_bundle.as_deref(),
+        }
+    }
 }
 
 impl StepSpec for HttpStep {
@@ -76,8 +95,9 @@ impl StepSpec for HttpStep {
     }
 
     fn templates(&self) -> Value {
-        let Self { cluster: _, url, service, method: _, headers, body, success_condition: _, ca_bundle } = self;
-        json!({ "url": url, "service": service, "headers": headers, "body": body, "caBundle": ca_bundle })
+        let Self { cluster: _, url, service, method: _, headers, auth, tls, body, success_condition: _, ca_bundle } =
+            self;
+        json!({ "url": url, "service": service, "headers": headers, "auth": auth, "tls": tls, "body": body, "caBundle": ca_bundle })
     }
 
     fn conditions(&self) -> Conditions<'_> {
@@ -89,11 +109,11 @@ impl StepSpec for HttpStep {
     }
 
     fn check_constants(&self) -> Result<(), (&'static str, &'static str)> {
-        let Self { cluster, url, service, headers, ca_bundle, .. } = self;
+        let Self { cluster, url, service, .. } = self;
         if cluster.is_some() && service.is_none() {
             return Err(("cluster", "requires service, because a URL belongs to no cluster"));
         }
-        check_target(url.as_deref(), service.as_ref(), headers, ca_bundle.as_deref())?;
+        check_target(url.as_deref(), service.as_ref(), self.connection())?;
         let is_valid = |url: &String| url.starts_with("http://") || url.starts_with("https://") || url.contains("${");
         if url.as_ref().is_none_or(is_valid) { Ok(()) } else { Err(("url", "must start with http:// or https://")) }
     }
@@ -111,15 +131,19 @@ impl StepSpec for HttpStep {
 pub fn check_target(
     url: Option<&str>,
     service: Option<&HttpService>,
-    headers: &[Header],
-    ca_bundle: Option<&str>,
+    connection: Connection<'_>,
 ) -> Result<(), (&'static str, &'static str)> {
+    const NEEDS_URL: &str = "requires url, because the API server connects to the service";
+    connection.check()?;
     match (url, service) {
         (Some(_), None) => Ok(()),
-        (None, Some(_)) if ca_bundle.is_some() => {
-            Err(("caBundle", "requires url, because the API server connects to the service"))
+        (None, Some(_)) if connection.ca_bundle.is_some() => Err(("caBundle", NEEDS_URL)),
+        (None, Some(_)) if connection.auth.is_some() => Err(("auth", NEEDS_URL)),
+        (None, Some(_)) if connection.tls.is_some() => Err(("tls", NEEDS_URL)),
+        (None, Some(service)) => {
+            let names = connection.headers.iter().map(|it| Header { name: it.name.clone(), value: String::new() });
+            service.check_constants(&names.collect::<Vec<_>>())
         }
-        (None, Some(service)) => service.check_constants(headers),
         _ => Err(("url", "exactly one of url and service is required")),
     }
 }
