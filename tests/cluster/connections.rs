@@ -78,12 +78,12 @@ async fn credentials_and_certificates_come_from_secrets() {
     });
     let spec = json!({
         "cycles": 1,
-        "monitors": [{"name": "query", "interval": "1s", "promql": {"url": url, "query": "vector(7)", "auth": auth, "tls": tls}}],
+        "monitors": [{"name": "query", "interval": "5s", "promql": {"url": url, "query": "vector(7)", "auth": auth, "tls": tls}}],
         "phases": [{"name": "work", "steps": [
             {"name": "header", "retry": {"limit": 5}, "http": {"url": ready, "headers": headers, "tls": tls}},
             {"name": "anonymous", "http": {"url": ready, "tls": {"insecureSkipVerify": true}, "successCondition": "response.status == 401"}},
             {"name": "fault", "inject": {"template": fault}},
-            {"name": "samples", "sleep": {"duration": "5s"}},
+            {"name": "samples", "sleep": {"duration": "15s"}},
         ]}],
         "criteria": {"checks": [{"name": "answer", "metric": "monitors.query", "statistic": "Min", "min": 7}]},
     });

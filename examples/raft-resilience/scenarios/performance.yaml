@@ -27,8 +27,8 @@ spec:
             duration: 10s
             http:
               requests:
-                - &read {name: leader, method: POST, url: "http://${steps.members.outputs.leaderAddress}:2379/v3/kv/range", body: '{"key": "L2xhdGVuY3k="}', bodyContains: c29haw==}
-                - {<<: *read, name: follower, url: "http://${steps.members.outputs.followerAddress}:2379/v3/kv/range"}
+                - {name: leader, method: POST, url: "http://${steps.members.outputs.leaderAddress}:2379/v3/kv/range", body: &key '{"key": "L2xhdGVuY3k="}', bodyContains: c29haw==}
+                - {name: follower, method: POST, url: "http://${steps.members.outputs.followerAddress}:2379/v3/kv/range", body: *key, bodyContains: c29haw==}
     - name: peak
       steps:
         # Each of 64 clients writes again as soon as it has a response.

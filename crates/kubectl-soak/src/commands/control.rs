@@ -64,7 +64,7 @@ pub(super) async fn started(
     }
     print(&format!("soakrun.soak.dev/{run} {result}\n"))?;
     if wait || timeout.is_some() || report.is_some() {
-        return wait_for_verdict(cluster, run, timeout, report).await;
+        return Box::pin(wait_for_verdict(cluster, run, timeout, report)).await;
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -108,7 +108,9 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
                 (None, false) => get::list(cluster, &selector, all_namespaces, output).await,
             }
         }
-        ClusterCommand::Wait { run, timeout, report } => wait_for_verdict(cluster, &run, timeout, report).await,
+        ClusterCommand::Wait { run, timeout, report } => {
+            Box::pin(wait_for_verdict(cluster, &run, timeout, report)).await
+        }
         ClusterCommand::Logs(options) => Box::pin(logs::print_logs(cluster, &options)).await,
         ClusterCommand::Events { run, json: true, attempt } => events::print_run_log(cluster, &run, attempt).await,
         ClusterCommand::Events { run, .. } => Box::pin(events::print_events(cluster, &run)).await,
