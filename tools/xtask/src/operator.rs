@@ -12,7 +12,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::{kubectl::Kubectl, workspace};
 
-/// Time limit for the operator to start, and to exit.
+/// Time limit for the operator to start and to exit, and for its CRDs to be served.
 const LIMIT: Duration = Duration::from_secs(30);
 
 /// Running operator. Dropping it kills the process, unlike [`Operator::stop`].
@@ -104,7 +104,14 @@ impl Drop for Operator {
 pub fn install_crds(kubectl: &Kubectl) -> Result<()> {
     let crds = workspace::root().join("crds");
     kubectl.run(&["apply", "--server-side", "--force-conflicts", "-f", &crds.to_string_lossy()])?;
+    let end = Instant::now() + LIMIT;
     // The directory also has the admission policy, which has no such condition.
-    kubectl.run(&["wait", "--for=condition=Established", "--timeout=30s", "crd", "--all"])?;
+    while let Err(error) = kubectl.run(&["wait", "--for=condition=Established", "--timeout=30s", "crd", "--all"]) {
+        // kubectl fails at once while a new CRD has no conditions yet.
+        if Instant::now() > end {
+            return Err(error);
+        }
+        thread::sleep(Duration::from_millis(200));
+    }
     Ok(())
 }
