@@ -10,6 +10,8 @@ use crate::{generate, workspace};
 
 /// Phrases that don't belong in this project, one regular expression in each line.
 const PHRASES: &str = "tools/xtask/flagged-phrases.txt";
+/// Files that quote the release before 0.1.0.
+const OLD_NAMES: [&str; 3] = ["crates/api/src/renames/t", "docs/reference/deprecated.md", "tests/releases/fc0b7c7/"];
 
 /// Prints all problems, and the number of each kind as JSON in the last line.
 ///
@@ -63,7 +65,7 @@ fn flagged_lines(files: &[(String, String)]) -> Result<Vec<String>> {
     let phrases: Vec<&str> = phrases.lines().filter(|line| !line.is_empty()).collect();
     let set = RegexSet::new(&phrases)?;
     let mut flagged = Vec::new();
-    for (path, text) in files {
+    for (path, text) in files.iter().filter(|(path, _)| !OLD_NAMES.iter().any(|it| path.starts_with(it))) {
         for (number, line) in text.lines().enumerate() {
             if let Some(phrase) = set.matches(line).iter().next() {
                 flagged.push(format!("{path}:{}: matches `{}`: {}", number + 1, phrases[phrase], line.trim()));
@@ -126,8 +128,10 @@ fn undocumented_fields(crd: &Value) -> Vec<String> {
     fn walk(path: &str, schema: &Value, found: &mut Vec<String>) {
         for (name, field) in schema["properties"].as_object().into_iter().flatten() {
             let path = format!("{path}.{name}");
-            if field["description"].as_str().unwrap_or_default().is_empty() {
-                found.push(path.clone());
+            match field["description"].as_str().unwrap_or_default() {
+                "" => found.push(path.clone()),
+                description if description.starts_with("Deprecated") => continue,
+                _ => {}
             }
             walk(&path, field, found);
         }

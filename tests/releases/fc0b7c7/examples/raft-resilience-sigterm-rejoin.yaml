@@ -1,0 +1,71 @@
+# A follower is asked to end (SIGTERM, with its grace period) while writes go on, and joins again.
+apiVersion: soak.dev/v1alpha1
+kind: SoakRun
+metadata:
+  name: sigterm-rejoin
+  namespace: raft-soak
+spec:
+  serviceAccountName: raft-soak
+  cycles: 1
+  cycleTimeout: 12m
+  parameters:
+    - {name: endpoints, value: "etcd3-0.etcd3.raft-soak.svc:2379,etcd3-1.etcd3.raft-soak.svc:2379,etcd3-2.etcd3.raft-soak.svc:2379"}
+    - {name: ledger, value: /ledger/etcd3.jsonl}
+  phases:
+    - name: before
+      timeout: 5m
+      steps:
+        # Who leads, and where the Toxiproxy of each role is.
+        - name: members
+          pod: &members
+            image: localhost/etcd-ledger:1
+            args: [healthy, --endpoints, "${params.endpoints}", "--beside=-toxiproxy", --timeout, 160s]
+            template: &with-ledger
+              spec:
+                automountServiceAccountToken: false
+                containers:
+                  - name: step
+                    imagePullPolicy: Never
+                    volumeMounts: [{name: ledger, mountPath: /ledger}]
+                volumes:
+                  - {name: ledger, persistentVolumeClaim: {claimName: ledger}}
+    - name: fault
+      timeout: 4m
+      steps:
+        - name: load
+          background: true
+          pod:
+            image: localhost/etcd-ledger:1
+            args: [write, --endpoints, "${params.endpoints}", --ledger, "${params.ledger}", --cycle, "${cycle.number}", --until-terminated, --rate, 25/s]
+            template: *with-ledger
+        - name: watch
+          background: true
+          pod:
+            image: localhost/etcd-ledger:1
+            args: [observe, --endpoints, "${params.endpoints}", --request-timeout, 1s, --max-reelection, 10s]
+            template: *with-ledger
+        - name: steady
+          sleep: {duration: 2s}
+        - name: end-a-follower
+          inject:
+            template:
+                target: {name: "${steps.members.outputs.follower}"}
+                podKill: {gracePeriod: 10s}
+                recovery:
+                  resource: {apiVersion: v1, kind: Pod, name: "${steps.members.outputs.follower}"}
+                  until: >-
+                    !has(object.metadata.deletionTimestamp)
+                    && object.status.conditions.exists(c, c.type == "Ready" && c.status == "True")
+                  timeout: 2m
+        - name: afterwards
+          sleep: {duration: 3s}
+    - name: verify
+      timeout: 5m
+      steps:
+        - name: members-again
+          pod: *members
+        - name: nothing-lost
+          pod:
+            image: localhost/etcd-ledger:1
+            args: [verify, --endpoints, "${params.endpoints}", --ledger, "${params.ledger}", --compare-members]
+            template: *with-ledger
