@@ -23,14 +23,14 @@ spec:
       jsonPath: .status.progress
       name: Cycles
       type: string
-    - jsonPath: .status.cycles.succeeded
+    - jsonPath: .status.cycles['passed','succeeded']
       name: Succeeded
       type: integer
     - jsonPath: .status.cycles.failed
       name: Failed
       type: integer
     - description: Current cycle, phase and step
-      jsonPath: .status.currentStep
+      jsonPath: .status['position','currentStep']
       name: Current Step
       type: string
     - jsonPath: .status.reason
@@ -40,7 +40,7 @@ spec:
       name: Success Rate
       priority: 1
       type: string
-    - jsonPath: .status.alerts.summary
+    - jsonPath: .status.alerts['shown','summary']
       name: Alerts
       priority: 1
       type: string
@@ -97,6 +97,11 @@ spec:
                           description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                       required:
                       - manifest
                       type: object
@@ -136,6 +141,11 @@ spec:
                       description: Whether the phase continues if the step fails. The phase can then succeed.
                       type: boolean
                     delete:
+                      anyOf:
+                      - required:
+                        - objectRef
+                      - required:
+                        - resource
                       description: Object to delete.
                       nullable: true
                       properties:
@@ -176,12 +186,39 @@ spec:
                           - kind
                           - name
                           type: object
+                        resource:
+                          description: 'Deprecated: use objectRef.'
+                          properties:
+                            apiVersion:
+                              maxLength: 317
+                              minLength: 1
+                              type: string
+                            kind:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            namespace:
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                          required:
+                          - apiVersion
+                          - kind
+                          - name
+                          type: object
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                         wait:
                           default: true
                           description: Whether to wait until the object no longer exists. Defaults to `true`.
                           type: boolean
-                      required:
-                      - objectRef
                       type: object
                     failFast:
                       description: Whether a failed step of a parallel group stops the others. Defaults to `true`. If `false`, the others finish before the phase fails.
@@ -286,6 +323,12 @@ spec:
                         cluster:
                           description: Role or cluster of `service`. Defaults to the operator's cluster.
                           maxLength: 40
+                          nullable: true
+                          type: string
+                        expect:
+                          description: 'Deprecated: use successCondition.'
+                          maxLength: 4096
+                          minLength: 1
                           nullable: true
                           type: string
                         headers:
@@ -485,6 +528,11 @@ spec:
                           maxLength: 40
                           nullable: true
                           type: string
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                         template:
                           description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                           type: object
@@ -509,6 +557,32 @@ spec:
                           description: Spec of the Job.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
+                      required:
+                      - spec
+                      type: object
+                    jobTemplate:
+                      description: 'Deprecated: use job.'
+                      nullable: true
+                      properties:
+                        cluster:
+                          maxLength: 40
+                          nullable: true
+                          type: string
+                        metadata:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        spec:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        target:
+                          maxLength: 40
+                          nullable: true
+                          type: string
                       required:
                       - spec
                       type: object
@@ -652,6 +726,11 @@ spec:
                                 description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                             required:
                             - manifest
                             type: object
@@ -688,6 +767,11 @@ spec:
                             description: Whether the phase continues if the step fails. The phase can then succeed.
                             type: boolean
                           delete:
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Object to delete.
                             nullable: true
                             properties:
@@ -728,12 +812,39 @@ spec:
                                 - kind
                                 - name
                                 type: object
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               wait:
                                 default: true
                                 description: Whether to wait until the object no longer exists. Defaults to `true`.
                                 type: boolean
-                            required:
-                            - objectRef
                             type: object
                           http:
                             description: HTTP request that the operator sends.
@@ -810,6 +921,12 @@ spec:
                               cluster:
                                 description: Role or cluster of `service`. Defaults to the operator's cluster.
                                 maxLength: 40
+                                nullable: true
+                                type: string
+                              expect:
+                                description: 'Deprecated: use successCondition.'
+                                maxLength: 4096
+                                minLength: 1
                                 nullable: true
                                 type: string
                               headers:
@@ -1009,6 +1126,11 @@ spec:
                                 maxLength: 40
                                 nullable: true
                                 type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               template:
                                 description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                                 type: object
@@ -1033,6 +1155,32 @@ spec:
                                 description: Spec of the Job.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
+                            required:
+                            - spec
+                            type: object
+                          jobTemplate:
+                            description: 'Deprecated: use job.'
+                            nullable: true
+                            properties:
+                              cluster:
+                                maxLength: 40
+                                nullable: true
+                                type: string
+                              metadata:
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              spec:
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              target:
+                                maxLength: 40
+                                nullable: true
+                                type: string
                             required:
                             - spec
                             type: object
@@ -1147,6 +1295,11 @@ spec:
                             - name
                             x-kubernetes-list-type: map
                           patch:
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Patch to apply to an existing object.
                             nullable: true
                             properties:
@@ -1186,9 +1339,38 @@ spec:
                               patch:
                                 description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                                 x-kubernetes-preserve-unknown-fields: true
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
                               subresource:
                                 description: Subresource to patch, such as `status`. Defaults to the object itself.
                                 maxLength: 63
+                                nullable: true
+                                type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
                                 nullable: true
                                 type: string
                               type:
@@ -1198,9 +1380,9 @@ spec:
                                 - Merge
                                 - JSON
                                 - Strategic
+                                - Json
                                 type: string
                             required:
-                            - objectRef
                             - patch
                             type: object
                           pendingTimeout:
@@ -1291,6 +1473,16 @@ spec:
                                 description: Resource requests and limits of the container.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
+                              resultsFile:
+                                description: 'Deprecated: use outputsFile.'
+                                maxLength: 512
+                                nullable: true
+                                type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               template:
                                 description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                 type: object
@@ -1329,6 +1521,11 @@ spec:
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                             required:
                             - manifest
                             - successCondition
@@ -1357,6 +1554,11 @@ spec:
                             - limit
                             type: object
                           scale:
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Number of replicas to set on an object.
                             nullable: true
                             properties:
@@ -1398,12 +1600,40 @@ spec:
                                 maxLength: 1024
                                 minimum: 0.0
                                 x-kubernetes-int-or-string: true
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               wait:
                                 default: true
                                 description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                                 type: boolean
                             required:
-                            - objectRef
                             - replicas
                             type: object
                           sleep:
@@ -1423,12 +1653,29 @@ spec:
                             nullable: true
                             type: string
                           wait:
+                            allOf:
+                            - anyOf:
+                              - required:
+                                - successCondition
+                              - required:
+                                - until
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Condition on an object to wait for.
                             nullable: true
                             properties:
                               cluster:
                                 description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
+                                nullable: true
+                                type: string
+                              failWhen:
+                                description: 'Deprecated: use failureCondition.'
+                                maxLength: 4096
+                                minLength: 1
                                 nullable: true
                                 type: string
                               failureCondition:
@@ -1465,14 +1712,45 @@ spec:
                                 - kind
                                 - name
                                 type: object
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
                               successCondition:
                                 description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
-                            required:
-                            - objectRef
-                            - successCondition
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
+                              until:
+                                description: 'Deprecated: use successCondition.'
+                                maxLength: 4096
+                                minLength: 1
+                                type: string
                             type: object
                           when:
                             description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
@@ -1490,6 +1768,11 @@ spec:
                       - name
                       x-kubernetes-list-type: map
                     patch:
+                      anyOf:
+                      - required:
+                        - objectRef
+                      - required:
+                        - resource
                       description: Patch to apply to an existing object.
                       nullable: true
                       properties:
@@ -1529,9 +1812,38 @@ spec:
                         patch:
                           description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                           x-kubernetes-preserve-unknown-fields: true
+                        resource:
+                          description: 'Deprecated: use objectRef.'
+                          properties:
+                            apiVersion:
+                              maxLength: 317
+                              minLength: 1
+                              type: string
+                            kind:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            namespace:
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                          required:
+                          - apiVersion
+                          - kind
+                          - name
+                          type: object
                         subresource:
                           description: Subresource to patch, such as `status`. Defaults to the object itself.
                           maxLength: 63
+                          nullable: true
+                          type: string
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
                           nullable: true
                           type: string
                         type:
@@ -1541,9 +1853,9 @@ spec:
                           - Merge
                           - JSON
                           - Strategic
+                          - Json
                           type: string
                       required:
-                      - objectRef
                       - patch
                       type: object
                     pendingTimeout:
@@ -1634,6 +1946,16 @@ spec:
                           description: Resource requests and limits of the container.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
+                        resultsFile:
+                          description: 'Deprecated: use outputsFile.'
+                          maxLength: 512
+                          nullable: true
+                          type: string
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                         template:
                           description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                           type: object
@@ -1678,6 +2000,11 @@ spec:
                           maxLength: 4096
                           minLength: 1
                           type: string
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                       required:
                       - manifest
                       - successCondition
@@ -1706,6 +2033,11 @@ spec:
                       - limit
                       type: object
                     scale:
+                      anyOf:
+                      - required:
+                        - objectRef
+                      - required:
+                        - resource
                       description: Number of replicas to set on an object.
                       nullable: true
                       properties:
@@ -1747,12 +2079,40 @@ spec:
                           maxLength: 1024
                           minimum: 0.0
                           x-kubernetes-int-or-string: true
+                        resource:
+                          description: 'Deprecated: use objectRef.'
+                          properties:
+                            apiVersion:
+                              maxLength: 317
+                              minLength: 1
+                              type: string
+                            kind:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            namespace:
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                          required:
+                          - apiVersion
+                          - kind
+                          - name
+                          type: object
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                         wait:
                           default: true
                           description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                           type: boolean
                       required:
-                      - objectRef
                       - replicas
                       type: object
                     sleep:
@@ -1772,12 +2132,29 @@ spec:
                       nullable: true
                       type: string
                     wait:
+                      allOf:
+                      - anyOf:
+                        - required:
+                          - successCondition
+                        - required:
+                          - until
+                      anyOf:
+                      - required:
+                        - objectRef
+                      - required:
+                        - resource
                       description: Condition on an object to wait for.
                       nullable: true
                       properties:
                         cluster:
                           description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
+                          nullable: true
+                          type: string
+                        failWhen:
+                          description: 'Deprecated: use failureCondition.'
+                          maxLength: 4096
+                          minLength: 1
                           nullable: true
                           type: string
                         failureCondition:
@@ -1814,14 +2191,45 @@ spec:
                           - kind
                           - name
                           type: object
+                        resource:
+                          description: 'Deprecated: use objectRef.'
+                          properties:
+                            apiVersion:
+                              maxLength: 317
+                              minLength: 1
+                              type: string
+                            kind:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            namespace:
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                          required:
+                          - apiVersion
+                          - kind
+                          - name
+                          type: object
                         successCondition:
                           description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                           maxLength: 4096
                           minLength: 1
                           type: string
-                      required:
-                      - objectRef
-                      - successCondition
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
+                        until:
+                          description: 'Deprecated: use successCondition.'
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
                       type: object
                     when:
                       description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
@@ -2175,6 +2583,26 @@ spec:
                     maxItems: 32
                     type: array
                 type: object
+              exclusive:
+                anyOf:
+                - required:
+                  - name
+                - required:
+                  - key
+                description: 'Deprecated: use mutex.'
+                nullable: true
+                properties:
+                  key:
+                    maxLength: 63
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  name:
+                    maxLength: 63
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                type: object
               failurePolicy:
                 description: Conditions under which failed cycles end the run early.
                 properties:
@@ -2226,8 +2654,18 @@ spec:
               injections:
                 description: Failure injections that run alongside the steps of a phase.
                 items:
+                  anyOf:
+                  - required:
+                    - phase
+                  - required:
+                    - atPhase
                   description: Failure injection that runs alongside the steps of a phase. The fault is reverted when the phase ends, or earlier.
                   properties:
+                    atPhase:
+                      description: 'Deprecated: use phase.'
+                      maxLength: 40
+                      minLength: 1
+                      type: string
                     cluster:
                       description: Role or cluster on which the fault is injected. Defaults to the operator's cluster.
                       maxLength: 40
@@ -2235,6 +2673,12 @@ spec:
                       type: string
                     cycleInterval:
                       description: 'Number of cycles between injections. With 3, the fault is injected in cycles 3, 6, 9 and so on. Defaults to 1, which means every cycle. To require the recovery from the fault, use an `inject` step with `when: cycle.number % 3 == 0` instead.'
+                      maximum: 1000000.0
+                      minimum: 1.0
+                      nullable: true
+                      type: integer
+                    every:
+                      description: 'Deprecated: use cycleInterval.'
                       maximum: 1000000.0
                       minimum: 1.0
                       nullable: true
@@ -2250,6 +2694,11 @@ spec:
                       minLength: 1
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
+                    offset:
+                      description: 'Deprecated: use initialDelay.'
+                      maxLength: 32
+                      nullable: true
+                      type: string
                     phase:
                       description: Name of the phase during which the fault is injected. It can contain parameters, as in `${params.NAME}`.
                       maxLength: 40
@@ -2260,6 +2709,11 @@ spec:
                       maxLength: 12
                       nullable: true
                       pattern: ^(0(\.[0-9]+)?|1(\.0+)?)$
+                      type: string
+                    target:
+                      description: 'Deprecated: use cluster.'
+                      maxLength: 40
+                      nullable: true
                       type: string
                     template:
                       description: Spec of the `FailureInjection`, with the same rules as in an `inject` step.
@@ -2273,7 +2727,6 @@ spec:
                       type: string
                   required:
                   - name
-                  - phase
                   - template
                   type: object
                 maxItems: 32
@@ -2949,6 +3402,10 @@ spec:
                             - FailCycle
                             - FailRun
                             - Abort
+                            - record
+                            - failCycle
+                            - failRun
+                            - abort
                             type: string
                           severity:
                             default: Warning
@@ -3236,6 +3693,13 @@ spec:
                       description: Pods whose health is monitored. If `alerts` is unset, the alerts `OOMKilled`, `CrashLoop`, `Restarted` and, after 1m, `NotReady` can fire.
                       nullable: true
                       properties:
+                        labels:
+                          additionalProperties:
+                            maxLength: 1024
+                            type: string
+                          description: 'Deprecated: use selector.'
+                          maxProperties: 32
+                          type: object
                         namespace:
                           description: Namespace of the pods. Defaults to the namespace of the run.
                           maxLength: 1024
@@ -3249,6 +3713,10 @@ spec:
                           - FailCycle
                           - FailRun
                           - Abort
+                          - record
+                          - failCycle
+                          - failRun
+                          - abort
                           type: string
                         selector:
                           description: Label selector for the pods. Defaults to all pods.
@@ -3655,6 +4123,13 @@ spec:
                           maxLength: 63
                           minLength: 1
                           type: string
+                        labels:
+                          additionalProperties:
+                            maxLength: 1024
+                            type: string
+                          description: 'Deprecated: use selector.'
+                          maxProperties: 32
+                          type: object
                         name:
                           description: Name of a single object. If unset, `selector` applies.
                           maxLength: 1024
@@ -3709,6 +4184,11 @@ spec:
                       - apiVersion
                       - kind
                       type: object
+                    target:
+                      description: 'Deprecated: use cluster.'
+                      maxLength: 40
+                      nullable: true
+                      type: string
                     value:
                       description: 'CEL expression for the sample, which must be a number or a boolean. The default depends on the source: 1 for each object, the number of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`), its new matching lines (`podLogs`), the value of a time series, or the response time in milliseconds.'
                       maxLength: 4096
@@ -3724,17 +4204,26 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               mutex:
+                anyOf:
+                - required:
+                  - name
+                - required:
+                  - key
                 description: Mutex that the run must hold to start. Only one run at a time can hold it.
                 nullable: true
                 properties:
+                  key:
+                    description: 'Deprecated: use name.'
+                    maxLength: 63
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
                   name:
                     description: Name of the mutex. Runs in the same namespace with the same mutex execute one at a time.
                     maxLength: 63
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
-                required:
-                - name
                 type: object
               notifications:
                 description: Server that is notified about failures, recoveries, alerts, faults that can't be reverted, and the verdict.
@@ -3851,6 +4340,11 @@ spec:
                                 description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                             required:
                             - manifest
                             type: object
@@ -3890,6 +4384,11 @@ spec:
                             description: Whether the phase continues if the step fails. The phase can then succeed.
                             type: boolean
                           delete:
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Object to delete.
                             nullable: true
                             properties:
@@ -3930,12 +4429,39 @@ spec:
                                 - kind
                                 - name
                                 type: object
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               wait:
                                 default: true
                                 description: Whether to wait until the object no longer exists. Defaults to `true`.
                                 type: boolean
-                            required:
-                            - objectRef
                             type: object
                           failFast:
                             description: Whether a failed step of a parallel group stops the others. Defaults to `true`. If `false`, the others finish before the phase fails.
@@ -4040,6 +4566,12 @@ spec:
                               cluster:
                                 description: Role or cluster of `service`. Defaults to the operator's cluster.
                                 maxLength: 40
+                                nullable: true
+                                type: string
+                              expect:
+                                description: 'Deprecated: use successCondition.'
+                                maxLength: 4096
+                                minLength: 1
                                 nullable: true
                                 type: string
                               headers:
@@ -4239,6 +4771,11 @@ spec:
                                 maxLength: 40
                                 nullable: true
                                 type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               template:
                                 description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                                 type: object
@@ -4263,6 +4800,32 @@ spec:
                                 description: Spec of the Job.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
+                            required:
+                            - spec
+                            type: object
+                          jobTemplate:
+                            description: 'Deprecated: use job.'
+                            nullable: true
+                            properties:
+                              cluster:
+                                maxLength: 40
+                                nullable: true
+                                type: string
+                              metadata:
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              spec:
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              target:
+                                maxLength: 40
+                                nullable: true
+                                type: string
                             required:
                             - spec
                             type: object
@@ -4406,6 +4969,11 @@ spec:
                                       description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
+                                    target:
+                                      description: 'Deprecated: use cluster.'
+                                      maxLength: 40
+                                      nullable: true
+                                      type: string
                                   required:
                                   - manifest
                                   type: object
@@ -4442,6 +5010,11 @@ spec:
                                   description: Whether the phase continues if the step fails. The phase can then succeed.
                                   type: boolean
                                 delete:
+                                  anyOf:
+                                  - required:
+                                    - objectRef
+                                  - required:
+                                    - resource
                                   description: Object to delete.
                                   nullable: true
                                   properties:
@@ -4482,12 +5055,39 @@ spec:
                                       - kind
                                       - name
                                       type: object
+                                    resource:
+                                      description: 'Deprecated: use objectRef.'
+                                      properties:
+                                        apiVersion:
+                                          maxLength: 317
+                                          minLength: 1
+                                          type: string
+                                        kind:
+                                          maxLength: 63
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          maxLength: 1024
+                                          minLength: 1
+                                          type: string
+                                        namespace:
+                                          maxLength: 1024
+                                          nullable: true
+                                          type: string
+                                      required:
+                                      - apiVersion
+                                      - kind
+                                      - name
+                                      type: object
+                                    target:
+                                      description: 'Deprecated: use cluster.'
+                                      maxLength: 40
+                                      nullable: true
+                                      type: string
                                     wait:
                                       default: true
                                       description: Whether to wait until the object no longer exists. Defaults to `true`.
                                       type: boolean
-                                  required:
-                                  - objectRef
                                   type: object
                                 http:
                                   description: HTTP request that the operator sends.
@@ -4564,6 +5164,12 @@ spec:
                                     cluster:
                                       description: Role or cluster of `service`. Defaults to the operator's cluster.
                                       maxLength: 40
+                                      nullable: true
+                                      type: string
+                                    expect:
+                                      description: 'Deprecated: use successCondition.'
+                                      maxLength: 4096
+                                      minLength: 1
                                       nullable: true
                                       type: string
                                     headers:
@@ -4763,6 +5369,11 @@ spec:
                                       maxLength: 40
                                       nullable: true
                                       type: string
+                                    target:
+                                      description: 'Deprecated: use cluster.'
+                                      maxLength: 40
+                                      nullable: true
+                                      type: string
                                     template:
                                       description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                                       type: object
@@ -4787,6 +5398,32 @@ spec:
                                       description: Spec of the Job.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
+                                    target:
+                                      description: 'Deprecated: use cluster.'
+                                      maxLength: 40
+                                      nullable: true
+                                      type: string
+                                  required:
+                                  - spec
+                                  type: object
+                                jobTemplate:
+                                  description: 'Deprecated: use job.'
+                                  nullable: true
+                                  properties:
+                                    cluster:
+                                      maxLength: 40
+                                      nullable: true
+                                      type: string
+                                    metadata:
+                                      type: object
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    spec:
+                                      type: object
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    target:
+                                      maxLength: 40
+                                      nullable: true
+                                      type: string
                                   required:
                                   - spec
                                   type: object
@@ -4901,6 +5538,11 @@ spec:
                                   - name
                                   x-kubernetes-list-type: map
                                 patch:
+                                  anyOf:
+                                  - required:
+                                    - objectRef
+                                  - required:
+                                    - resource
                                   description: Patch to apply to an existing object.
                                   nullable: true
                                   properties:
@@ -4940,9 +5582,38 @@ spec:
                                     patch:
                                       description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                                       x-kubernetes-preserve-unknown-fields: true
+                                    resource:
+                                      description: 'Deprecated: use objectRef.'
+                                      properties:
+                                        apiVersion:
+                                          maxLength: 317
+                                          minLength: 1
+                                          type: string
+                                        kind:
+                                          maxLength: 63
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          maxLength: 1024
+                                          minLength: 1
+                                          type: string
+                                        namespace:
+                                          maxLength: 1024
+                                          nullable: true
+                                          type: string
+                                      required:
+                                      - apiVersion
+                                      - kind
+                                      - name
+                                      type: object
                                     subresource:
                                       description: Subresource to patch, such as `status`. Defaults to the object itself.
                                       maxLength: 63
+                                      nullable: true
+                                      type: string
+                                    target:
+                                      description: 'Deprecated: use cluster.'
+                                      maxLength: 40
                                       nullable: true
                                       type: string
                                     type:
@@ -4952,9 +5623,9 @@ spec:
                                       - Merge
                                       - JSON
                                       - Strategic
+                                      - Json
                                       type: string
                                   required:
-                                  - objectRef
                                   - patch
                                   type: object
                                 pendingTimeout:
@@ -5045,6 +5716,16 @@ spec:
                                       description: Resource requests and limits of the container.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
+                                    resultsFile:
+                                      description: 'Deprecated: use outputsFile.'
+                                      maxLength: 512
+                                      nullable: true
+                                      type: string
+                                    target:
+                                      description: 'Deprecated: use cluster.'
+                                      maxLength: 40
+                                      nullable: true
+                                      type: string
                                     template:
                                       description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                       type: object
@@ -5083,6 +5764,11 @@ spec:
                                       maxLength: 4096
                                       minLength: 1
                                       type: string
+                                    target:
+                                      description: 'Deprecated: use cluster.'
+                                      maxLength: 40
+                                      nullable: true
+                                      type: string
                                   required:
                                   - manifest
                                   - successCondition
@@ -5111,6 +5797,11 @@ spec:
                                   - limit
                                   type: object
                                 scale:
+                                  anyOf:
+                                  - required:
+                                    - objectRef
+                                  - required:
+                                    - resource
                                   description: Number of replicas to set on an object.
                                   nullable: true
                                   properties:
@@ -5152,12 +5843,40 @@ spec:
                                       maxLength: 1024
                                       minimum: 0.0
                                       x-kubernetes-int-or-string: true
+                                    resource:
+                                      description: 'Deprecated: use objectRef.'
+                                      properties:
+                                        apiVersion:
+                                          maxLength: 317
+                                          minLength: 1
+                                          type: string
+                                        kind:
+                                          maxLength: 63
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          maxLength: 1024
+                                          minLength: 1
+                                          type: string
+                                        namespace:
+                                          maxLength: 1024
+                                          nullable: true
+                                          type: string
+                                      required:
+                                      - apiVersion
+                                      - kind
+                                      - name
+                                      type: object
+                                    target:
+                                      description: 'Deprecated: use cluster.'
+                                      maxLength: 40
+                                      nullable: true
+                                      type: string
                                     wait:
                                       default: true
                                       description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                                       type: boolean
                                   required:
-                                  - objectRef
                                   - replicas
                                   type: object
                                 sleep:
@@ -5177,12 +5896,29 @@ spec:
                                   nullable: true
                                   type: string
                                 wait:
+                                  allOf:
+                                  - anyOf:
+                                    - required:
+                                      - successCondition
+                                    - required:
+                                      - until
+                                  anyOf:
+                                  - required:
+                                    - objectRef
+                                  - required:
+                                    - resource
                                   description: Condition on an object to wait for.
                                   nullable: true
                                   properties:
                                     cluster:
                                       description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                       maxLength: 40
+                                      nullable: true
+                                      type: string
+                                    failWhen:
+                                      description: 'Deprecated: use failureCondition.'
+                                      maxLength: 4096
+                                      minLength: 1
                                       nullable: true
                                       type: string
                                     failureCondition:
@@ -5219,14 +5955,45 @@ spec:
                                       - kind
                                       - name
                                       type: object
+                                    resource:
+                                      description: 'Deprecated: use objectRef.'
+                                      properties:
+                                        apiVersion:
+                                          maxLength: 317
+                                          minLength: 1
+                                          type: string
+                                        kind:
+                                          maxLength: 63
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          maxLength: 1024
+                                          minLength: 1
+                                          type: string
+                                        namespace:
+                                          maxLength: 1024
+                                          nullable: true
+                                          type: string
+                                      required:
+                                      - apiVersion
+                                      - kind
+                                      - name
+                                      type: object
                                     successCondition:
                                       description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                                       maxLength: 4096
                                       minLength: 1
                                       type: string
-                                  required:
-                                  - objectRef
-                                  - successCondition
+                                    target:
+                                      description: 'Deprecated: use cluster.'
+                                      maxLength: 40
+                                      nullable: true
+                                      type: string
+                                    until:
+                                      description: 'Deprecated: use successCondition.'
+                                      maxLength: 4096
+                                      minLength: 1
+                                      type: string
                                   type: object
                                 when:
                                   description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
@@ -5244,6 +6011,11 @@ spec:
                             - name
                             x-kubernetes-list-type: map
                           patch:
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Patch to apply to an existing object.
                             nullable: true
                             properties:
@@ -5283,9 +6055,38 @@ spec:
                               patch:
                                 description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                                 x-kubernetes-preserve-unknown-fields: true
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
                               subresource:
                                 description: Subresource to patch, such as `status`. Defaults to the object itself.
                                 maxLength: 63
+                                nullable: true
+                                type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
                                 nullable: true
                                 type: string
                               type:
@@ -5295,9 +6096,9 @@ spec:
                                 - Merge
                                 - JSON
                                 - Strategic
+                                - Json
                                 type: string
                             required:
-                            - objectRef
                             - patch
                             type: object
                           pendingTimeout:
@@ -5388,6 +6189,16 @@ spec:
                                 description: Resource requests and limits of the container.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
+                              resultsFile:
+                                description: 'Deprecated: use outputsFile.'
+                                maxLength: 512
+                                nullable: true
+                                type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               template:
                                 description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                 type: object
@@ -5432,6 +6243,11 @@ spec:
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                             required:
                             - manifest
                             - successCondition
@@ -5460,6 +6276,11 @@ spec:
                             - limit
                             type: object
                           scale:
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Number of replicas to set on an object.
                             nullable: true
                             properties:
@@ -5501,12 +6322,40 @@ spec:
                                 maxLength: 1024
                                 minimum: 0.0
                                 x-kubernetes-int-or-string: true
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               wait:
                                 default: true
                                 description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                                 type: boolean
                             required:
-                            - objectRef
                             - replicas
                             type: object
                           sleep:
@@ -5526,12 +6375,29 @@ spec:
                             nullable: true
                             type: string
                           wait:
+                            allOf:
+                            - anyOf:
+                              - required:
+                                - successCondition
+                              - required:
+                                - until
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Condition on an object to wait for.
                             nullable: true
                             properties:
                               cluster:
                                 description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
+                                nullable: true
+                                type: string
+                              failWhen:
+                                description: 'Deprecated: use failureCondition.'
+                                maxLength: 4096
+                                minLength: 1
                                 nullable: true
                                 type: string
                               failureCondition:
@@ -5568,14 +6434,45 @@ spec:
                                 - kind
                                 - name
                                 type: object
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
                               successCondition:
                                 description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
-                            required:
-                            - objectRef
-                            - successCondition
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
+                              until:
+                                description: 'Deprecated: use successCondition.'
+                                maxLength: 4096
+                                minLength: 1
+                                type: string
                             type: object
                           when:
                             description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
@@ -5612,6 +6509,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              rerun:
+                description: 'Deprecated: use rerunToken.'
+                maxLength: 63
+                nullable: true
+                type: string
               rerunToken:
                 description: Any string of up to 63 characters. Changing it starts a new run attempt with the current spec. If the run is active, it is aborted first.
                 maxLength: 63
@@ -5638,6 +6540,12 @@ spec:
                         type: integer
                       maxPendingRecords:
                         description: Maximum number of records to keep in ConfigMaps while the store is unavailable, from 0 to 200. When it is reached, the run pauses. Defaults to 20.
+                        maximum: 200.0
+                        minimum: 0.0
+                        nullable: true
+                        type: integer
+                      maxWaiting:
+                        description: 'Deprecated: use maxPendingRecords.'
                         maximum: 200.0
                         minimum: 0.0
                         nullable: true
@@ -5695,6 +6603,11 @@ spec:
                         maximum: 200.0
                         minimum: 0.0
                         type: integer
+                      passed:
+                        description: 'Deprecated: use succeeded.'
+                        maximum: 200.0
+                        minimum: 0.0
+                        type: integer
                       succeeded:
                         default: 50
                         description: Number of records of successful cycles to keep, from 0 to 200. The oldest ones are deleted first. Defaults to 50.
@@ -5702,6 +6615,10 @@ spec:
                         minimum: 0.0
                         type: integer
                     type: object
+                  store:
+                    description: Deprecated.
+                    maxLength: 63
+                    type: string
                 type: object
               resumeToken:
                 description: Any string of up to 63 characters. Changing it continues a run that `holdOnFailure` has suspended, as `kubectl soak resume` does.
@@ -5765,6 +6682,11 @@ spec:
                           description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                       required:
                       - manifest
                       type: object
@@ -5804,6 +6726,11 @@ spec:
                       description: Whether the phase continues if the step fails. The phase can then succeed.
                       type: boolean
                     delete:
+                      anyOf:
+                      - required:
+                        - objectRef
+                      - required:
+                        - resource
                       description: Object to delete.
                       nullable: true
                       properties:
@@ -5844,12 +6771,39 @@ spec:
                           - kind
                           - name
                           type: object
+                        resource:
+                          description: 'Deprecated: use objectRef.'
+                          properties:
+                            apiVersion:
+                              maxLength: 317
+                              minLength: 1
+                              type: string
+                            kind:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            namespace:
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                          required:
+                          - apiVersion
+                          - kind
+                          - name
+                          type: object
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                         wait:
                           default: true
                           description: Whether to wait until the object no longer exists. Defaults to `true`.
                           type: boolean
-                      required:
-                      - objectRef
                       type: object
                     failFast:
                       description: Whether a failed step of a parallel group stops the others. Defaults to `true`. If `false`, the others finish before the phase fails.
@@ -5954,6 +6908,12 @@ spec:
                         cluster:
                           description: Role or cluster of `service`. Defaults to the operator's cluster.
                           maxLength: 40
+                          nullable: true
+                          type: string
+                        expect:
+                          description: 'Deprecated: use successCondition.'
+                          maxLength: 4096
+                          minLength: 1
                           nullable: true
                           type: string
                         headers:
@@ -6153,6 +7113,11 @@ spec:
                           maxLength: 40
                           nullable: true
                           type: string
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                         template:
                           description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                           type: object
@@ -6177,6 +7142,32 @@ spec:
                           description: Spec of the Job.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
+                      required:
+                      - spec
+                      type: object
+                    jobTemplate:
+                      description: 'Deprecated: use job.'
+                      nullable: true
+                      properties:
+                        cluster:
+                          maxLength: 40
+                          nullable: true
+                          type: string
+                        metadata:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        spec:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        target:
+                          maxLength: 40
+                          nullable: true
+                          type: string
                       required:
                       - spec
                       type: object
@@ -6320,6 +7311,11 @@ spec:
                                 description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                             required:
                             - manifest
                             type: object
@@ -6356,6 +7352,11 @@ spec:
                             description: Whether the phase continues if the step fails. The phase can then succeed.
                             type: boolean
                           delete:
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Object to delete.
                             nullable: true
                             properties:
@@ -6396,12 +7397,39 @@ spec:
                                 - kind
                                 - name
                                 type: object
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               wait:
                                 default: true
                                 description: Whether to wait until the object no longer exists. Defaults to `true`.
                                 type: boolean
-                            required:
-                            - objectRef
                             type: object
                           http:
                             description: HTTP request that the operator sends.
@@ -6478,6 +7506,12 @@ spec:
                               cluster:
                                 description: Role or cluster of `service`. Defaults to the operator's cluster.
                                 maxLength: 40
+                                nullable: true
+                                type: string
+                              expect:
+                                description: 'Deprecated: use successCondition.'
+                                maxLength: 4096
+                                minLength: 1
                                 nullable: true
                                 type: string
                               headers:
@@ -6677,6 +7711,11 @@ spec:
                                 maxLength: 40
                                 nullable: true
                                 type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               template:
                                 description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                                 type: object
@@ -6701,6 +7740,32 @@ spec:
                                 description: Spec of the Job.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
+                            required:
+                            - spec
+                            type: object
+                          jobTemplate:
+                            description: 'Deprecated: use job.'
+                            nullable: true
+                            properties:
+                              cluster:
+                                maxLength: 40
+                                nullable: true
+                                type: string
+                              metadata:
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              spec:
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              target:
+                                maxLength: 40
+                                nullable: true
+                                type: string
                             required:
                             - spec
                             type: object
@@ -6815,6 +7880,11 @@ spec:
                             - name
                             x-kubernetes-list-type: map
                           patch:
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Patch to apply to an existing object.
                             nullable: true
                             properties:
@@ -6854,9 +7924,38 @@ spec:
                               patch:
                                 description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                                 x-kubernetes-preserve-unknown-fields: true
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
                               subresource:
                                 description: Subresource to patch, such as `status`. Defaults to the object itself.
                                 maxLength: 63
+                                nullable: true
+                                type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
                                 nullable: true
                                 type: string
                               type:
@@ -6866,9 +7965,9 @@ spec:
                                 - Merge
                                 - JSON
                                 - Strategic
+                                - Json
                                 type: string
                             required:
-                            - objectRef
                             - patch
                             type: object
                           pendingTimeout:
@@ -6959,6 +8058,16 @@ spec:
                                 description: Resource requests and limits of the container.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
+                              resultsFile:
+                                description: 'Deprecated: use outputsFile.'
+                                maxLength: 512
+                                nullable: true
+                                type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               template:
                                 description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                 type: object
@@ -6997,6 +8106,11 @@ spec:
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                             required:
                             - manifest
                             - successCondition
@@ -7025,6 +8139,11 @@ spec:
                             - limit
                             type: object
                           scale:
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Number of replicas to set on an object.
                             nullable: true
                             properties:
@@ -7066,12 +8185,40 @@ spec:
                                 maxLength: 1024
                                 minimum: 0.0
                                 x-kubernetes-int-or-string: true
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
                               wait:
                                 default: true
                                 description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                                 type: boolean
                             required:
-                            - objectRef
                             - replicas
                             type: object
                           sleep:
@@ -7091,12 +8238,29 @@ spec:
                             nullable: true
                             type: string
                           wait:
+                            allOf:
+                            - anyOf:
+                              - required:
+                                - successCondition
+                              - required:
+                                - until
+                            anyOf:
+                            - required:
+                              - objectRef
+                            - required:
+                              - resource
                             description: Condition on an object to wait for.
                             nullable: true
                             properties:
                               cluster:
                                 description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
+                                nullable: true
+                                type: string
+                              failWhen:
+                                description: 'Deprecated: use failureCondition.'
+                                maxLength: 4096
+                                minLength: 1
                                 nullable: true
                                 type: string
                               failureCondition:
@@ -7133,14 +8297,45 @@ spec:
                                 - kind
                                 - name
                                 type: object
+                              resource:
+                                description: 'Deprecated: use objectRef.'
+                                properties:
+                                  apiVersion:
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  kind:
+                                    maxLength: 63
+                                    minLength: 1
+                                    type: string
+                                  name:
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  namespace:
+                                    maxLength: 1024
+                                    nullable: true
+                                    type: string
+                                required:
+                                - apiVersion
+                                - kind
+                                - name
+                                type: object
                               successCondition:
                                 description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
-                            required:
-                            - objectRef
-                            - successCondition
+                              target:
+                                description: 'Deprecated: use cluster.'
+                                maxLength: 40
+                                nullable: true
+                                type: string
+                              until:
+                                description: 'Deprecated: use successCondition.'
+                                maxLength: 4096
+                                minLength: 1
+                                type: string
                             type: object
                           when:
                             description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
@@ -7158,6 +8353,11 @@ spec:
                       - name
                       x-kubernetes-list-type: map
                     patch:
+                      anyOf:
+                      - required:
+                        - objectRef
+                      - required:
+                        - resource
                       description: Patch to apply to an existing object.
                       nullable: true
                       properties:
@@ -7197,9 +8397,38 @@ spec:
                         patch:
                           description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                           x-kubernetes-preserve-unknown-fields: true
+                        resource:
+                          description: 'Deprecated: use objectRef.'
+                          properties:
+                            apiVersion:
+                              maxLength: 317
+                              minLength: 1
+                              type: string
+                            kind:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            namespace:
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                          required:
+                          - apiVersion
+                          - kind
+                          - name
+                          type: object
                         subresource:
                           description: Subresource to patch, such as `status`. Defaults to the object itself.
                           maxLength: 63
+                          nullable: true
+                          type: string
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
                           nullable: true
                           type: string
                         type:
@@ -7209,9 +8438,9 @@ spec:
                           - Merge
                           - JSON
                           - Strategic
+                          - Json
                           type: string
                       required:
-                      - objectRef
                       - patch
                       type: object
                     pendingTimeout:
@@ -7302,6 +8531,16 @@ spec:
                           description: Resource requests and limits of the container.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
+                        resultsFile:
+                          description: 'Deprecated: use outputsFile.'
+                          maxLength: 512
+                          nullable: true
+                          type: string
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                         template:
                           description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                           type: object
@@ -7346,6 +8585,11 @@ spec:
                           maxLength: 4096
                           minLength: 1
                           type: string
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                       required:
                       - manifest
                       - successCondition
@@ -7374,6 +8618,11 @@ spec:
                       - limit
                       type: object
                     scale:
+                      anyOf:
+                      - required:
+                        - objectRef
+                      - required:
+                        - resource
                       description: Number of replicas to set on an object.
                       nullable: true
                       properties:
@@ -7415,12 +8664,40 @@ spec:
                           maxLength: 1024
                           minimum: 0.0
                           x-kubernetes-int-or-string: true
+                        resource:
+                          description: 'Deprecated: use objectRef.'
+                          properties:
+                            apiVersion:
+                              maxLength: 317
+                              minLength: 1
+                              type: string
+                            kind:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            namespace:
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                          required:
+                          - apiVersion
+                          - kind
+                          - name
+                          type: object
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
                         wait:
                           default: true
                           description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                           type: boolean
                       required:
-                      - objectRef
                       - replicas
                       type: object
                     sleep:
@@ -7440,12 +8717,29 @@ spec:
                       nullable: true
                       type: string
                     wait:
+                      allOf:
+                      - anyOf:
+                        - required:
+                          - successCondition
+                        - required:
+                          - until
+                      anyOf:
+                      - required:
+                        - objectRef
+                      - required:
+                        - resource
                       description: Condition on an object to wait for.
                       nullable: true
                       properties:
                         cluster:
                           description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
+                          nullable: true
+                          type: string
+                        failWhen:
+                          description: 'Deprecated: use failureCondition.'
+                          maxLength: 4096
+                          minLength: 1
                           nullable: true
                           type: string
                         failureCondition:
@@ -7482,14 +8776,45 @@ spec:
                           - kind
                           - name
                           type: object
+                        resource:
+                          description: 'Deprecated: use objectRef.'
+                          properties:
+                            apiVersion:
+                              maxLength: 317
+                              minLength: 1
+                              type: string
+                            kind:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            namespace:
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                          required:
+                          - apiVersion
+                          - kind
+                          - name
+                          type: object
                         successCondition:
                           description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                           maxLength: 4096
                           minLength: 1
                           type: string
-                      required:
-                      - objectRef
-                      - successCondition
+                        target:
+                          description: 'Deprecated: use cluster.'
+                          maxLength: 40
+                          nullable: true
+                          type: string
+                        until:
+                          description: 'Deprecated: use successCondition.'
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
                       type: object
                     when:
                       description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
@@ -7510,6 +8835,76 @@ spec:
                 maxLength: 32
                 nullable: true
                 type: string
+              snapshot:
+                description: 'Deprecated: use snapshots.'
+                items:
+                  properties:
+                    apiVersion:
+                      maxLength: 317
+                      minLength: 1
+                      type: string
+                    cluster:
+                      maxLength: 40
+                      nullable: true
+                      type: string
+                    kind:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    labels:
+                      additionalProperties:
+                        maxLength: 1024
+                        type: string
+                      maxProperties: 32
+                      type: object
+                    name:
+                      maxLength: 1024
+                      nullable: true
+                      type: string
+                    namespace:
+                      maxLength: 1024
+                      nullable: true
+                      type: string
+                    selector:
+                      properties:
+                        matchExpressions:
+                          items:
+                            properties:
+                              key:
+                                maxLength: 1024
+                                type: string
+                              operator:
+                                enum:
+                                - In
+                                - NotIn
+                                - Exists
+                                - DoesNotExist
+                                type: string
+                              values:
+                                items:
+                                  maxLength: 1024
+                                  type: string
+                                maxItems: 32
+                                type: array
+                            required:
+                            - key
+                            - operator
+                            type: object
+                          maxItems: 32
+                          type: array
+                        matchLabels:
+                          additionalProperties:
+                            maxLength: 1024
+                            type: string
+                          maxProperties: 32
+                          type: object
+                      type: object
+                  required:
+                  - apiVersion
+                  - kind
+                  type: object
+                maxItems: 16
+                type: array
               snapshots:
                 description: Objects whose state is recorded at the start and the end of the run, and after each setup, cycle or cleanup that doesn't succeed.
                 items:
@@ -7530,6 +8925,13 @@ spec:
                       maxLength: 63
                       minLength: 1
                       type: string
+                    labels:
+                      additionalProperties:
+                        maxLength: 1024
+                        type: string
+                      description: 'Deprecated: use selector.'
+                      maxProperties: 32
+                      type: object
                     name:
                       description: Name of a single object. If unset, `selector` applies.
                       maxLength: 1024
@@ -7589,12 +8991,54 @@ spec:
               suspend:
                 description: Whether to suspend the run. Running steps finish or reach their timeout, but no new steps start. Loads stop until the run resumes.
                 type: boolean
+              suspendedTime:
+                description: 'Deprecated: use suspendedTimePolicy.'
+                enum:
+                - Include
+                - Exclude
+                - Counted
+                - Excluded
+                type: string
               suspendedTimePolicy:
                 description: 'Policy for suspended time: it counts towards `duration` and `activeDeadline` (`Include`, the default), or it doesn''t (`Exclude`).'
                 enum:
                 - Include
                 - Exclude
+                - Counted
+                - Excluded
                 type: string
+              targets:
+                description: 'Deprecated: use clusters.'
+                items:
+                  properties:
+                    kubeconfigSecretRef:
+                      nullable: true
+                      properties:
+                        key:
+                          default: kubeconfig
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        name:
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    name:
+                      maxLength: 40
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - name
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               templateRef:
                 description: Template that provides all fields that are not set here. `parameters` then sets the parameters of the template.
                 nullable: true
@@ -7620,10 +9064,16 @@ spec:
             description: Status of a run.
             nullable: true
             properties:
+              acceptedAt:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               alerts:
                 description: Alerts of monitors.
                 nullable: true
                 properties:
+                  failure:
+                    description: Deprecated.
+                    x-kubernetes-preserve-unknown-fields: true
                   items:
                     description: Alerts that are firing. At most 8 are listed.
                     items:
@@ -7659,10 +9109,22 @@ spec:
                       - severity
                       type: object
                     type: array
+                  list:
+                    description: Deprecated.
+                    x-kubernetes-preserve-unknown-fields: true
+                  monitors:
+                    description: Deprecated.
+                    x-kubernetes-preserve-unknown-fields: true
+                  shown:
+                    description: Deprecated.
+                    x-kubernetes-preserve-unknown-fields: true
                   summary:
                     default: ''
                     description: Number of alerts that are firing, and of all that have fired, such as `1 firing, 4 in total`.
                     type: string
+                  truncated:
+                    description: Deprecated.
+                    x-kubernetes-preserve-unknown-fields: true
                 type: object
               attempt:
                 default: 0
@@ -7697,6 +9159,12 @@ spec:
                   - outcome
                   type: object
                 type: array
+              cleanedUp:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
+              cleanupFailure:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               clusters:
                 description: Clusters of the run.
                 items:
@@ -7772,10 +9240,18 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              current:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               currentStep:
                 description: Current cycle, phase and step, such as `13 activation/restore`.
                 type: string
               cycles:
+                anyOf:
+                - required:
+                  - succeeded
+                - required:
+                  - passed
                 default:
                   completed: 0
                   consecutiveFailures: 0
@@ -7805,6 +9281,9 @@ spec:
                     description: Number of cycles that were stopped before they had a result.
                     minimum: 0.0
                     type: integer
+                  passed:
+                    description: Deprecated.
+                    x-kubernetes-preserve-unknown-fields: true
                   succeeded:
                     description: Number of successful cycles.
                     minimum: 0.0
@@ -7819,13 +9298,18 @@ spec:
                 - consecutiveFailures
                 - failed
                 - inconclusive
-                - succeeded
                 type: object
+              ending:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               finishedAt:
                 description: Time at which the run attempt finished.
                 format: date-time
                 nullable: true
                 type: string
+              held:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               joinsBaseline:
                 description: Whether the run is inconclusive, but later runs with `baseline.lastRuns` use it, because its changes are within their thresholds.
                 type: boolean
@@ -7860,10 +9344,16 @@ spec:
                   - workers
                   type: object
                 type: array
+              lock:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               message:
                 default: ''
                 description: Current activity, or why the run has ended.
                 type: string
+              metrics:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               nextCycleAt:
                 description: Time at which the next cycle starts.
                 format: date-time
@@ -7889,6 +9379,9 @@ spec:
                 - Inconclusive
                 - Aborted
                 type: string
+              position:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               progress:
                 default: ''
                 description: Number of completed cycles and of all cycles, such as `12/20`.
@@ -7897,14 +9390,32 @@ spec:
                 default: ''
                 description: Machine-readable reason for the phase, in CamelCase.
                 type: string
+              recent:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               records:
                 description: Records of cycles.
                 properties:
+                  failed:
+                    description: Deprecated.
+                    x-kubernetes-preserve-unknown-fields: true
+                  passed:
+                    description: Deprecated.
+                    x-kubernetes-preserve-unknown-fields: true
                   pendingUpload:
                     description: Number of records that are not in the object store yet.
                     minimum: 0.0
                     type: integer
+                  summary:
+                    description: Deprecated.
+                    x-kubernetes-preserve-unknown-fields: true
+                  waiting:
+                    description: Deprecated.
+                    x-kubernetes-preserve-unknown-fields: true
                 type: object
+              rerun:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               rerunToken:
                 description: Value of `spec.rerunToken` when the run attempt started.
                 nullable: true
@@ -7947,6 +9458,12 @@ spec:
                   - name
                   type: object
                 type: array
+              setUp:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
+              specDigest:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               startedAt:
                 description: Time at which the run attempt started.
                 format: date-time
@@ -7955,6 +9472,18 @@ spec:
               successRate:
                 description: Share of successful cycles with its confidence interval, such as `0.950 (0.764-0.991)`.
                 type: string
+              suspendedAt:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
+              suspendedMillis:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
+              targets:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
+              validated:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
             type: object
             x-kubernetes-map-type: atomic
         required:

@@ -25,7 +25,7 @@ spec:
     - jsonPath: .spec.suspend
       name: Suspend
       type: boolean
-    - jsonPath: .status.activeCount
+    - jsonPath: .status['activeRuns','activeCount']
       name: Active
       type: integer
     - jsonPath: .status.lastScheduleTime
@@ -170,6 +170,12 @@ spec:
                 description: Number of active runs.
                 minimum: 0.0
                 type: integer
+              activeRuns:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
+              calendar:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               conditions:
                 default: []
                 description: Condition `Ready`, which is false if the next run can't be created or would fail immediately. The operator validates the run when the schedule changes, but not when its `SoakTemplate` changes.
@@ -221,6 +227,9 @@ spec:
                 description: Number of consecutive runs that did not succeed. Runs that the policy `Replace` aborted don't count.
                 minimum: 0.0
                 type: integer
+              handledUntil:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               lastProcessedTime:
                 description: Time up to which all scheduled times are processed. Their runs were created or skipped.
                 format: date-time
@@ -295,6 +304,12 @@ spec:
                 - name
                 - scheduledAt
                 type: object
+              starting:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
+              triedGeneration:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               validatedGeneration:
                 default: -1
                 description: Latest generation whose run template the API server has accepted. Defaults to -1.

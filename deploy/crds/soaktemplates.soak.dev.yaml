@@ -32,6 +32,11 @@ spec:
         description: SoakTemplate contains fields that several SoakRuns share. Runs refer to it with templateRef and set its parameters.
         properties:
           spec:
+            anyOf:
+            - required:
+              - runSpec
+            - required:
+              - run
             description: Specification of a template.
             properties:
               parameters:
@@ -87,6 +92,12 @@ spec:
                       - Boolean
                       - Duration
                       type: string
+                    values:
+                      description: 'Deprecated: use enum.'
+                      items:
+                        type: string
+                      maxItems: 64
+                      type: array
                   required:
                   - name
                   type: object
@@ -95,12 +106,14 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              run:
+                description: 'Deprecated: use runSpec.'
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
               runSpec:
                 description: Fields of the runs, as in the spec of a `SoakRun`. A field that a run sets replaces the field of the template. Only runs can set `serviceAccountName`, `suspend`, `resumeToken`, `abort`, `dryRun`, `rerunToken` and `ttlAfterFinished`.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
-            required:
-            - runSpec
             type: object
           status:
             description: Status of a template.

@@ -72,7 +72,7 @@ enum StartError {
 }
 
 /// Runs the operator until it receives a signal.
-pub fn main(mut options: Options) -> ExitCode {
+pub fn main(mut options: Options, deprecations: &[String]) -> ExitCode {
     match options.command.take() {
         Some(Command::Helper(command)) => return soak_helper::main(command),
         Some(Command::AbortAll { timeout }) => return abort(options.watch_namespace.as_deref(), timeout),
@@ -81,6 +81,9 @@ pub fn main(mut options: Options) -> ExitCode {
     if let Err(error) = telemetry::logging::init(options.log_format, &options.log_level) {
         eprintln!("soak-operator: {error}");
         return ExitCode::FAILURE;
+    }
+    for deprecation in deprecations {
+        warn!(deprecation, "an option or variable is deprecated");
     }
     // Watches and requests of all tenants can exceed the default soft limit of many container runtimes, which is 1,024 open files.
     let files = getrlimit(Resource::Nofile);
@@ -161,13 +164,7 @@ async fn run(mut options: Options) -> Result<(), StartError> {
 
     let metrics = Metrics::new(env!("CARGO_PKG_VERSION")).with_process();
     let health = Health::new(LIVENESS_TIMEOUT);
-    let mut servers = JoinSet::new();
-    let listener = listen("--metrics-bind-address", options.metrics_bind_address).await?;
-    servers.spawn(server::serve(listener, server::metrics_router(metrics.clone()), stop_requested()));
-    if let Some(address) = options.health_probe_bind_address {
-        let listener = listen("--health-probe-bind-address", address).await?;
-        servers.spawn(server::serve(listener, server::probe_router(health.clone()), stop_requested()));
-    }
+    let mut servers = start_servers(&options, &metrics, &health, stop_requested).await?;
 
     let config = kube::Config::infer().await.map_err(StartError::NoCluster)?;
     let client = client::connect(config).map_err(StartError::Api)?;
@@ -253,6 +250,25 @@ async fn run(mut options: Options) -> Result<(), StartError> {
     };
     servers.abort_all();
     result
+}
+
+/// Starts the servers for metrics and probes. Without their own address, the probes share that of the metrics.
+async fn start_servers<F: Future<Output = ()> + Send + 'static>(
+    options: &Options,
+    metrics: &Metrics,
+    health: &Health,
+    stop_requested: impl Fn() -> F,
+) -> Result<JoinSet<()>, StartError> {
+    let mut servers = JoinSet::new();
+    let listener = listen("--metrics-bind-address", options.metrics_bind_address).await?;
+    let (mut routes, probes) = (server::metrics_router(metrics.clone()), server::probe_router(health.clone()));
+    if let Some(address) = options.health_probe_bind_address {
+        servers.spawn(server::serve(listen("--health-probe-bind-address", address).await?, probes, stop_requested()));
+    } else {
+        routes = routes.merge(probes);
+    }
+    servers.spawn(server::serve(listener, routes, stop_requested()));
+    Ok(servers)
 }
 
 async fn listen(option: &'static str, address: SocketAddr) -> Result<TcpListener, StartError> {

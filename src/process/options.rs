@@ -27,7 +27,7 @@ pub struct Options {
     /// Address on which the operator serves `/metrics`.
     #[arg(long, env = "SOAK_METRICS_BIND_ADDRESS", default_value = "[::]:8080")]
     pub(super) metrics_bind_address: SocketAddr,
-    /// Address for `/healthz` and `/readyz`, such as `[::]:8081` for all addresses of IPv6 and IPv4. If absent, the operator serves no probes.
+    /// Address for `/healthz` and `/readyz`, such as `[::]:8081` for all addresses of IPv6 and IPv4. Defaults to the address of the metrics.
     #[arg(long, env = "SOAK_HEALTH_PROBE_BIND_ADDRESS")]
     pub(super) health_probe_bind_address: Option<SocketAddr>,
     /// Reconcile only while this replica holds the leader lease in the operator's namespace. Replicas that watch the same namespace

@@ -8,7 +8,7 @@ use crate::support::{Namespace, client, install_crds, wait_for};
 use soak_manifests::crds;
 
 /// Maximum size of a CRD. Client-side apply copies the CRD into an annotation, and annotations are limited to 262,144 bytes.
-const MAX_CRD_BYTES: usize = 230_000;
+const MAX_CRD_BYTES: usize = 255_000;
 
 /// Returns two clusters and these roles.
 fn hubs(roles: &Value) -> Value {

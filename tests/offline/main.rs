@@ -3,6 +3,7 @@
 
 mod chart;
 mod dashboards;
+mod format_1;
 mod gitops;
 mod reference;
 mod releases;

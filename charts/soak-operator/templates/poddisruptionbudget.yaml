@@ -1,3 +1,4 @@
+{{- $_ := include "soak-operator.upgradeValues" . }}
 {{- /* With a single replica, a disruption budget would prevent the node from being drained. */}}
 {{- if gt (int .Values.replicaCount) 1 }}
 apiVersion: policy/v1

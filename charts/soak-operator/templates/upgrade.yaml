@@ -46,7 +46,9 @@ operator don't share a lease, so both would execute steps.
 {{- end }}
 {{- $tenants := $.Values.rbac.tenantNamespaces }}
 {{- $removed := list }}
-{{- range dig "metadata" "annotations" "soak.dev/tenant-namespaces" "" . | splitList "," | compact }}
+{{- /* The chart before 0.1.0 wrote no annotations, and allowed all namespaces by default. */}}
+{{- $hasAnnotations := hasKey (dig "metadata" "annotations" (dict) .) "soak.dev/created" }}
+{{- range dig "metadata" "annotations" "soak.dev/tenant-namespaces" (ternary "" "*" $hasAnnotations) . | splitList "," | compact }}
 {{- if not (or $watched (has . $tenants) (has "*" $tenants)) }}
 {{- $removed = append $removed . }}
 {{- end }}

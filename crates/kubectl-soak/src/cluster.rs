@@ -16,6 +16,7 @@ use soak_api::{
     FailureInjection, ObjectStore, RunState, SoakRun, SoakSchedule,
     names::label,
     records::{CycleRecord, RunRef},
+    renames::{self, table::OPERATOR},
 };
 use soak_net::{
     cluster::{
@@ -247,8 +248,10 @@ impl Cluster {
         {
             let run_ref = self.run_ref(&run);
             let found = ImmutableConfigMap::resolved_spec(&run_ref).get(self.client.clone()).await?;
-            let spec = found.and_then(|found| serde_json::from_str(&found.text).ok());
-            if let Some(spec) = spec.filter(|spec| run::digest(spec) == status.spec_digest) {
+            if let Some(found) = found
+                && let Ok(spec) = serde_json::from_str(&found.text)
+                && status.has_spec(&found.text, &run::digest(&spec))
+            {
                 run.spec = spec;
             }
         }
@@ -283,7 +286,7 @@ impl Cluster {
                 Err(error) => return Err(error.into()),
             }
         }
-        let volume = std::env::var_os("SOAK_RESULTS_VOLUME_PATH").map(PathBuf::from);
+        let volume = volume_path();
         if volume.is_none() && spec.url.starts_with("file:") {
             return Err(ClusterError::NoVolume(spec.url.clone()));
         }
@@ -323,6 +326,15 @@ fn store_client() -> Result<TenantClient, StoreError> {
         .build()
         .map_err(|error| StoreError::Permanent(format!("failed to create the HTTP client: {error}")))?;
     Ok(TenantClient { client, networks })
+}
+
+/// Returns the directory with the contents of `file:` URLs, from the same variable as the operator.
+fn volume_path() -> Option<PathBuf> {
+    const OPTION: &str = "--results-volume-path";
+    let (new, old) = (renames::variable(OPTION), renames::variable(renames::old_name(OPERATOR.options, OPTION)?));
+    let deprecated =
+        || std::env::var_os(&old).inspect(|_| warn(format_args!("warning: `{old}` is deprecated; use `{new}`")));
+    std::env::var_os(&new).or_else(deprecated).map(PathBuf::from)
 }
 
 /// Adds the records that wait in ConfigMaps for their upload to those in the object store. Tenants can write ConfigMaps, so the status of

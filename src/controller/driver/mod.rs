@@ -7,6 +7,7 @@
 //! This folder may use [`watched`](super::watched) and the telemetry, but no controller.
 
 pub(crate) mod backoff;
+mod deprecations;
 pub(crate) mod events;
 pub(crate) mod machine;
 pub(crate) mod queue;
@@ -309,6 +310,7 @@ impl<R: Reconciler> Driver<R> {
         let loaded = content::load(&reconciler.controller().client, object).await;
         let Some(object) = loaded.map_err(ReconcileError::Api)? else { return Ok(Action::AwaitChange) };
         let work = async {
+            deprecations::report(reconciler.controller(), &object);
             match reconciler.reconcile(&object, &cache).await {
                 Ok(action) => {
                     failures.clear();

@@ -22,6 +22,7 @@ use crate::controller::run::context::RunContext;
 use soak_api::{
     SoakRun,
     names::{FINALIZER, label},
+    renames::table::MUTEX_LEASE_PREFIX,
 };
 use soak_net::cluster::object::is_path_segment;
 use soak_plan::MutexObservation;
@@ -72,6 +73,14 @@ pub async fn acquire(ctx: &RunContext, run: &SoakRun, name: &str) -> TaskResult 
 
 async fn try_acquire(ctx: &RunContext, run: &SoakRun, name: &str) -> kube::Result<MutexObservation> {
     let leases = lease_api(ctx, run);
+    // A run that an earlier release has started holds a Lease with another name.
+    if let Some(found) = leases.get_opt(&earlier_lease_name(name)).await?
+        && let (holder, holder_name) = (holder(&found), holder_name(&found))
+        && holder != run.uid()
+        && is_active(ctx, run, &holder_name, holder.as_deref()).await?
+    {
+        return Ok(MutexObservation::HeldBy(holder_name));
+    }
     let lease = new_lease(run, name);
     match leases.create(&PostParams::default(), &lease).await {
         Ok(_) => return Ok(MutexObservation::Held),
@@ -112,8 +121,9 @@ async fn is_active(ctx: &RunContext, run: &SoakRun, name: &str, uid: Option<&str
 
 /// Releases the mutex if the run holds it, and reconciles the waiting runs.
 pub async fn release(ctx: &RunContext, run: &SoakRun, name: &str) -> TaskResult {
-    match try_release(ctx, run, name).await {
-        Ok(()) => {
+    match futures::try_join!(delete_lease(ctx, run, lease_name(name)), delete_lease(ctx, run, earlier_lease_name(name)))
+    {
+        Ok(_) => {
             let namespace = run.namespace().unwrap_or_default();
             for (run_name, uid) in ctx.mutex_waiters.take(&namespace, name) {
                 ctx.caches.get(&uid).clear_backoff(&Task::AcquireMutex);
@@ -128,9 +138,10 @@ pub async fn release(ctx: &RunContext, run: &SoakRun, name: &str) -> TaskResult 
     }
 }
 
-async fn try_release(ctx: &RunContext, run: &SoakRun, name: &str) -> kube::Result<()> {
+/// Deletes a Lease if the run holds it.
+async fn delete_lease(ctx: &RunContext, run: &SoakRun, lease: String) -> kube::Result<()> {
     let leases = lease_api(ctx, run);
-    let Some(found) = leases.get_opt(&lease_name(name)).await? else { return Ok(()) };
+    let Some(found) = leases.get_opt(&lease).await? else { return Ok(()) };
     if holder(&found) != run.uid() {
         return Ok(());
     }
@@ -138,7 +149,7 @@ async fn try_release(ctx: &RunContext, run: &SoakRun, name: &str) -> kube::Resul
         preconditions: Some(Preconditions { uid: found.uid(), resource_version: found.metadata.resource_version }),
         ..DeleteParams::default()
     };
-    match leases.delete(&lease_name(name), &parameters).await {
+    match leases.delete(&lease, &parameters).await {
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
         other => other.map(|_| ()),
     }
@@ -150,6 +161,10 @@ fn lease_api(ctx: &RunContext, run: &SoakRun) -> Api<Lease> {
 
 fn lease_name(name: &str) -> String {
     format!("soak-mutex-{name}")
+}
+
+fn earlier_lease_name(name: &str) -> String {
+    format!("{MUTEX_LEASE_PREFIX}{name}")
 }
 
 fn holder(lease: &Lease) -> Option<String> {

@@ -19,11 +19,15 @@ use kube::{
     core::object::{HasSpec, HasStatus},
 };
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
+use serde_json::Value;
 
 use content::Content;
 use metadata::ReadMetadata;
 use raw_json::RawJson;
-use soak_api::{FailureInjection, FailureInjectionSpec, SoakSchedule, SoakTemplate, limits};
+use soak_api::{
+    FailureInjection, FailureInjectionSpec, SoakSchedule, SoakTemplate, limits,
+    renames::{self, Rename},
+};
 
 /// Maximum length of a field that [`Cached::parse_short_fields`] returns, in bytes.
 const MAX_SHORT_FIELD: usize = 4_096;
@@ -106,6 +110,23 @@ impl<K: Watched> Cached<K> {
         let short = fields.iter().filter(|(_, value)| value.0.len() <= MAX_SHORT_FIELD);
         let short: Vec<String> = short.map(|(name, value)| format!("{name:?}:{}", value.0)).collect();
         self.parse_with_spec(&format!("{{{}}}", short.join(",")))
+    }
+
+    /// Returns the spec with today's names, and the old names in it. The spec is null if it is too large.
+    pub(crate) fn upgraded_spec(&self) -> (Value, Vec<Rename>) {
+        let mut spec = limits::parse(&*self.spec).unwrap_or_default();
+        let renames = renames::upgrade_spec(&K::kind(&()), &mut spec);
+        (spec, renames)
+    }
+
+    /// Returns whether the status describes the current spec.
+    pub(crate) fn is_observed(&self) -> bool {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Status {
+            observed_generation: Option<i64>,
+        }
+        serde_json::from_str(&self.status).is_ok_and(|it: Status| it.observed_generation == self.metadata.generation)
     }
 
     /// Parses the status.

@@ -1,18 +1,24 @@
 //! Cached runs, with the fields that schedules and metrics need.
 
 use std::{
-    collections::{BTreeSet, HashSet},
+    collections::{BTreeMap, BTreeSet, HashSet},
     sync::Arc,
 };
 
 use chrono::{DateTime, Utc};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::Resource;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Cached, Received, Watched, content::MAX_SHORT_CONTENT, metadata::ReadMetadata, raw_json::RawJson};
-use soak_api::{RunState, SoakRun, SoakSchedule, checkpoint::RunPhase, limits, spec::soakschedule::History};
+use soak_api::{
+    RunState, SoakRun, SoakSchedule,
+    checkpoint::RunPhase,
+    renames::{self, Shape},
+    spec::soakschedule::History,
+};
 use soak_engine::schedule::RunObservation;
 use soak_plan::run::template;
 
@@ -53,6 +59,17 @@ impl RawJson {
     fn read_fields(&self) -> SelectedFields {
         serde_json::from_str(&self.0).unwrap_or_default()
     }
+
+    /// Returns the fields with today's names. Nested values remain strings, so that a large spec needs little memory.
+    fn read_upgraded_fields(&self, shape: Option<&Shape>) -> SelectedFields {
+        let fields: BTreeMap<String, Self> = serde_json::from_str(&self.0).unwrap_or_default();
+        let scalars = fields.into_iter().filter(|(_, value)| !value.0.starts_with(['{', '[']));
+        let mut scalars = scalars.filter_map(|(name, value)| Some((name, value.0.parse::<Value>().ok()?))).collect();
+        if let Some(shape) = shape {
+            renames::upgrade(shape, &mut scalars);
+        }
+        serde_json::from_value(scalars).unwrap_or_default()
+    }
 }
 
 impl Watched for SoakRun {
@@ -63,17 +80,18 @@ impl Watched for SoakRun {
     }
 
     fn summarize(Received { metadata, spec, status }: &Received) -> RunSummary {
-        let fields = status.read_fields();
-        let phase = RunPhase::deserialize(&fields.phase).unwrap_or_default();
+        let phase = RunPhase::deserialize(&status.read_fields().phase).unwrap_or_default();
         let schedule = metadata.controller::<SoakSchedule>();
-        RunSummary { phase, schedule: schedule.map(|_| Box::new(ScheduledRun::of(metadata, spec, &fields, phase))) }
+        RunSummary { phase, schedule: schedule.map(|_| Box::new(ScheduledRun::of(metadata, spec, status, phase))) }
     }
 }
 
 impl ScheduledRun {
-    fn of(metadata: &ReadMetadata, spec: &RawJson, status: &SelectedFields, phase: RunPhase) -> Self {
-        let spec = spec.read_fields();
-        let [requested, current] = [&spec, status].map(|it| it.rerun_token.as_str().unwrap_or_default());
+    fn of(metadata: &ReadMetadata, spec: &RawJson, status: &RawJson, phase: RunPhase) -> Self {
+        let kind = SoakRun::kind(&());
+        let spec = spec.read_upgraded_fields(renames::table::spec(&kind));
+        let status = status.read_upgraded_fields(renames::table::status(&kind));
+        let [requested, current] = [&spec, &status].map(|it| it.rerun_token.as_str().unwrap_or_default());
         Self {
             scheduled_at: metadata.annotations.scheduled_at.as_ref().and_then(|at| at.parse().ok()),
             finished_at: status.finished_at.as_str().and_then(|at| at.parse().ok()),
@@ -114,7 +132,7 @@ impl CachedRun {
 
     /// Returns the names of the fields that the spec sets, see [`template::specified_fields`].
     pub fn spec_fields(&self) -> BTreeSet<String> {
-        limits::parse(&*self.spec).map(|spec| template::specified_fields(&spec)).unwrap_or_default()
+        template::specified_fields(&self.upgraded_spec().0)
     }
 
     pub const fn phase(&self) -> RunPhase {
@@ -148,10 +166,7 @@ impl SpecPool {
 
 #[cfg(test)]
 mod tests {
-    use kube::{
-        Resource,
-        api::{ObjectList, WatchEvent},
-    };
+    use kube::api::{ObjectList, WatchEvent};
     use serde_json::json;
     use soak_api::{FailureInjection, names::FINALIZER};
 
@@ -265,6 +280,19 @@ mod tests {
         let finalizers: Value = (0..100_000).map(|number| format!("a/{number}")).chain([FINALIZER.into()]).collect();
         let run: CachedRun = serde_json::from_str(&format!(r#"{{"metadata":{{"finalizers":{finalizers}}}}}"#)).unwrap();
         assert_eq!(run.metadata.finalizers.unwrap(), ["a/0", FINALIZER]);
+    }
+
+    #[test]
+    fn finished_run_of_format_1_is_not_active_for_schedule() {
+        let owner = json!({"apiVersion": "soak.dev/v1alpha1", "kind": "SoakSchedule", "name": "s", "uid": "s", "controller": true});
+        for token in ["rerun", "rerunToken"] {
+            let run = json!({
+                "metadata": {"name": "a", "ownerReferences": [owner]},
+                "spec": {"rerun": "1"}, "status": {"phase": "Succeeded", "reason": "DryRunPassed", token: "1"},
+            });
+            let seen = serde_json::from_value::<CachedRun>(run).unwrap().observation().unwrap();
+            assert_eq!((seen.phase, seen.history), (RunPhase::Succeeded, History::DryRuns));
+        }
     }
 
     #[test]

@@ -76,8 +76,12 @@ impl ControlPlane {
 
     /// Starts an operator whose clock shows a time soon after the objects were stored, so that the result is the same on every date.
     pub fn start_operator_after_upgrade(&self, metrics: &str) -> Process {
+        self.start_after_upgrade(self.operator(metrics))
+    }
+
+    /// Starts a command with that clock.
+    pub fn start_after_upgrade(&self, mut command: Command) -> Process {
         let offset = (self.created_at + AGE - Utc::now()).num_seconds();
-        let mut command = self.operator(metrics);
         command.env("LD_PRELOAD", program("SOAK_TEST_FAKETIME"));
         command.env("FAKETIME", format!("{offset:+}")).env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
         Process(command.env("FAKETIME_DISABLE_SHM", "1").spawn().unwrap())
@@ -86,6 +90,18 @@ impl ControlPlane {
     /// Runs the kubectl plugin in the namespace.
     pub fn plugin(&self, arguments: &[&str]) -> Output {
         self.run(&plugin_path(), arguments)
+    }
+
+    /// Returns the command for a program that uses the control plane.
+    pub fn command(&self, program: &Path) -> Command {
+        let mut command = Command::new(program);
+        command.env("KUBECONFIG", self.directory.join("kubeconfig"));
+        command
+    }
+
+    /// Returns an object in the namespace without parsing it.
+    pub async fn get(&self, api_version: &str, plural: &str, name: &str) -> Option<Value> {
+        self.list(api_version, plural).await.into_iter().find(|object| object["metadata"]["name"] == name)
     }
 
     /// Runs kubectl in the namespace, and returns its output.
@@ -104,9 +120,7 @@ impl ControlPlane {
     }
 
     fn run(&self, program: &Path, arguments: &[&str]) -> Output {
-        let mut command = Command::new(program);
-        command.args(arguments).args(["--namespace", &self.namespace.name]);
-        command.env("KUBECONFIG", self.directory.join("kubeconfig")).output().unwrap()
+        self.command(program).args(arguments).args(["--namespace", &self.namespace.name]).output().unwrap()
     }
 }
 
@@ -158,6 +172,8 @@ async fn store(etcd: SocketAddr, object: &Value) {
     let mut object = object.clone();
     object["metadata"].as_object_mut().unwrap().remove("resourceVersion");
     let group = object["apiVersion"].as_str().unwrap().split_once('/').map(|(group, _)| group);
+    // Only the keys of custom resources have their group.
+    let group = group.filter(|group| !group.ends_with(".k8s.io"));
     let plural = format!("{}s", object["kind"].as_str().unwrap().to_lowercase());
     let [namespace, name] = ["namespace", "name"].map(|field| object["metadata"][field].as_str());
     let key: Vec<&str> = [Some("/registry"), group, Some(&plural), namespace, name].into_iter().flatten().collect();

@@ -3,5 +3,6 @@
 mod behavior;
 mod control_plane;
 mod difference;
+mod format_1;
 mod unreadable_status;
 mod upgrade;

@@ -27,10 +27,6 @@ async fn released_objects_work_after_upgrade() {
     }
 }
 
-async fn get(cluster: &ControlPlane, api_version: &str, plural: &str, name: &str) -> Option<Value> {
-    cluster.list(api_version, plural).await.into_iter().find(|object| object["metadata"]["name"] == name)
-}
-
 async fn check_injections(cluster: &ControlPlane) {
     let is_final = |it: &Value| ["Recovered", "Failed", "Skipped"].iter().any(|phase| it["status"]["phase"] == *phase);
     wait_for("the end of all injections", || async {
@@ -41,11 +37,11 @@ async fn check_injections(cluster: &ControlPlane) {
         cluster.list(API, "failureinjections").await.iter().all(is_final).then_some(())
     })
     .await;
-    let injection = get(cluster, API, "failureinjections", "active").await.unwrap();
+    let injection = cluster.get(API, "failureinjections", "active").await.unwrap();
     assert_eq!(injection["status"]["phase"], "Recovered", "{injection:#}");
     for target in ["active-settings", "injection-settings"] {
         assert_eq!(
-            get(cluster, "v1", "configmaps", target).await.unwrap()["data"],
+            cluster.get("v1", "configmaps", target).await.unwrap()["data"],
             json!({"mode": "normal"}),
             "{target}"
         );
@@ -56,7 +52,7 @@ async fn check_active_run(cluster: &ControlPlane) {
     let status = json!(cluster.namespace.wait_until_finished("active").await.status);
     let result = json!([status["phase"], status["cycles"]["succeeded"], status["checks"][0]["outcome"]]);
     assert_eq!(result, json!(["Succeeded", 3, "Succeeded"]), "{status:#}");
-    assert_eq!(get(cluster, "v1", "configmaps", "active-marker").await, None);
+    assert_eq!(cluster.get("v1", "configmaps", "active-marker").await, None);
 }
 
 async fn check_schedule_and_template(cluster: &ControlPlane) {
@@ -67,7 +63,7 @@ async fn check_schedule_and_template(cluster: &ControlPlane) {
     ] {
         cluster.kubectl(&["patch", plural, name, "--type=merge", "--patch", patch]);
         let ready = wait_for(&format!("a new condition Ready of {name}"), || async {
-            let object = get(cluster, API, plural, name).await?;
+            let object = cluster.get(API, plural, name).await?;
             let ready = object["status"]["conditions"].as_array()?.iter().find(|it| it["type"] == "Ready")?;
             let is_current = ready["observedGeneration"] == object["metadata"]["generation"];
             (is_current && ready["status"] != "Unknown").then(|| ready.clone())

@@ -1,18 +1,23 @@
-//! Prints the files that are generated from the code: one JSON object per line with `path` and `content`.
+//! Prints the files that are generated from the code: one JSON object per line with `path` and `content`. A CRD also has
+//! `current`, its form without deprecated names.
 //! `cargo xtask generate` writes them.
 
+mod deprecated;
 mod reference;
 
 use serde_json::{Value, json};
 
 fn main() {
-    let crds = soak_manifests::crds();
-    for page in reference::pages(&crds) {
+    let current = soak_api::crds();
+    for page in reference::pages(&current).into_iter().chain([deprecated::page()]) {
         print_file(&format!("docs/reference/{}", page.name), &page.text.into());
     }
-    for crd in crds {
-        print_file(&format!("crds/{}.yaml", crd["metadata"]["name"].as_str().unwrap_or_default()), &crd);
+    for (crd, current) in soak_manifests::crds().iter().zip(&current) {
+        let path = format!("crds/{}.yaml", crd["metadata"]["name"].as_str().unwrap_or_default());
+        println!("{}", json!({"path": path, "content": crd, "current": current}));
     }
+    let values = format!("{:#}\n", json!({"values": deprecated::chart_values()}));
+    print_file("charts/soak-operator/files/deprecated.json", &values.into());
     for (part, object) in ["policy", "policybinding"].iter().zip(soak_manifests::admission()) {
         let name = object["metadata"]["name"].as_str().unwrap_or_default();
         print_file(&format!("crds/{name}-{part}.yaml"), &object);

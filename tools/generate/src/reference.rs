@@ -20,13 +20,13 @@ pub struct Page {
 }
 
 impl Page {
-    fn new(name: &'static str, title: &str, introduction: &str) -> Self {
+    pub fn new(name: &'static str, title: &str, introduction: &str) -> Self {
         let text =
             format!("<!-- Generated from the code by `cargo xtask generate`. -->\n\n# {title}\n\n{introduction}\n");
         Self { name, text }
     }
 
-    fn section(mut self, title: &str, introduction: &str) -> Self {
+    pub fn section(mut self, title: &str, introduction: &str) -> Self {
         let _ = write!(self.text, "\n## {title}\n");
         if !introduction.is_empty() {
             let _ = write!(self.text, "\n{introduction}\n");
@@ -34,7 +34,7 @@ impl Page {
         self
     }
 
-    fn table<const N: usize>(mut self, header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> Self {
+    pub fn table<const N: usize>(mut self, header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> Self {
         let _ = write!(self.text, "\n| {} |\n|{}\n", header.join(" | "), " --- |".repeat(N));
         for row in rows {
             let _ = writeln!(self.text, "| {} |", row.map(|cell| cell.trim().replace('|', "\\|")).join(" | "));
@@ -119,6 +119,7 @@ fn metrics() -> Page {
             }
         }
     }
+    rows.retain(|[.., help]| !help.starts_with("Deprecated"));
     let introduction = "The operator serves these metrics at `/metrics`. [Watch runs in Grafana](../how-to/monitor.md) \
         describes who can read them, and where to find alert rules and dashboards. On Linux, it also serves the usual metrics of \
         a process, such as `process_resident_memory_bytes`, `process_open_fds` and `process_threads`.";

@@ -5,12 +5,18 @@
 //!
 //! This crate may use `soak-api`. `cargo xtask generate` and the tests use it, but the product doesn't.
 
+mod deprecated;
+
 use std::collections::BTreeSet;
 
 use kube::{CustomResourceExt, Resource};
 use serde_json::{Value, json};
 
-use soak_api::{FailureInjection, SoakRun, names::GROUP};
+use soak_api::{
+    FailureInjection, SoakRun,
+    names::GROUP,
+    renames::{Shape, table},
+};
 
 /// Fields of a spec that can be changed at any time. If `rerunToken` changes, all other fields can change too.
 const CHANGEABLE: [&str; 5] = ["abort", "rerunToken", "resumeToken", "suspend", "ttlAfterFinished"];
@@ -22,9 +28,25 @@ const MAX_MESSAGE: usize = 2_048;
 
 /// Returns the custom resource definitions to install. The CEL rules of runs are in the [`admission`] policy instead.
 pub fn crds() -> Vec<Value> {
-    let mut crds = soak_api::crds();
+    let mut crds = crds_with_rules();
     remove_rules(&mut crds[0]);
     crds
+}
+
+fn crds_with_rules() -> Vec<Value> {
+    let mut crds = soak_api::crds();
+    crds.iter_mut().for_each(deprecated::add);
+    crds
+}
+
+fn spec_schema(crd: &Value) -> &Value {
+    &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
+}
+
+/// Returns a field of a run's spec, and its deprecated name if it has one.
+fn with_old_name(name: &'static str) -> impl Iterator<Item = &'static str> {
+    let renamed = table::spec(&SoakRun::kind(&())).into_iter().flat_map(Shape::fields);
+    [name].into_iter().chain(renamed.filter(move |it| it.new == name).map(|it| it.path))
 }
 
 /// Returns the admission policy for runs and injections and its binding. Both have the name of the runs' CRD.
@@ -43,10 +65,10 @@ pub fn admission() -> [Value; 2] {
         new_empty = empty(&new),
         old_empty = empty(&old),
     );
-    let rerun = |object: &str| value(object, "'rerunToken'");
+    let is_changed = |field| ["object", "oldObject"].map(|it| value(it, &format!("'{field}'"))).join(" != ");
+    let is_rerun = with_old_name("rerunToken").map(is_changed).collect::<Vec<_>>().join(" || ");
     // Each expression has its own limit of cost, so the sections with steps get separate variables.
-    let spec = &soak_api::crds()[0]["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
-    let mut problems = problems(spec, "object.spec", "'spec'", 0);
+    let mut problems = problems(spec_schema(&crds_with_rules()[0]), "object.spec", "'spec'", 0);
     let mut variables = vec![json!({"name": "changed", "expression": changed})];
     for (number, expression) in problems.iter_mut().enumerate() {
         variables.push(json!({"name": format!("problems{number}"), "expression": expression}));
@@ -79,7 +101,7 @@ pub fn admission() -> [Value; 2] {
                 "messageExpression": format!("variables.problems.substring(2, size(variables.problems) < {MAX_MESSAGE} ? size(variables.problems) : {MAX_MESSAGE})"),
                 "reason": "Invalid",
             }, {
-                "expression": format!("oldObject == null || {} != {} || variables.changed.size() == 0", rerun("object"), rerun("oldObject")),
+                "expression": format!("oldObject == null || {is_rerun} || variables.changed.size() == 0"),
                 "messageExpression": concat!(
                     "'spec.' + variables.changed.join(', spec.') + (object.kind == 'FailureInjection' ? ",
                     "': only abort and ttlAfterFinished can be changed; create another injection instead' : ",
@@ -150,12 +172,10 @@ fn remove_rules(schema: &mut Value) {
 /// set in the other.
 fn fixed_fields() -> BTreeSet<String> {
     let mut fields = BTreeSet::new();
-    for crd in [SoakRun::crd(), FailureInjection::crd()] {
-        let schema = crd.spec.versions.first().and_then(|version| version.schema.as_ref()?.open_api_v3_schema.as_ref());
-        let spec = schema.and_then(|schema| schema.properties.as_ref()?.get("spec")?.properties.as_ref());
-        fields.extend(spec.into_iter().flatten().map(|(field, _)| field.clone()));
+    for crd in &crds_with_rules()[..2] {
+        fields.extend(spec_schema(crd)["properties"].as_object().into_iter().flatten().map(|(field, _)| field.clone()));
     }
-    fields.retain(|field| !CHANGEABLE.contains(&field.as_str()));
+    fields.retain(|field| !CHANGEABLE.into_iter().flat_map(with_old_name).any(|it| it == field));
     fields
 }
 
@@ -167,7 +187,7 @@ mod tests {
     fn policy_has_each_rule_that_crd_lacks() {
         let count = |value: &Value, text: &str| value.to_string().matches(text).count();
         assert_eq!(count(&crate::crds()[0], RULES), 0);
-        assert_eq!(count(&admission()[0], "? '; spec"), count(&soak_api::crds()[0], r#""rule":"#));
+        assert_eq!(count(&admission()[0], "? '; spec"), count(&crds_with_rules()[0], r#""rule":"#));
     }
 
     #[test]

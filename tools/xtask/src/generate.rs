@@ -76,7 +76,7 @@ fn files() -> Result<Vec<(PathBuf, String)>> {
                 "# Generated from crates/api by `cargo xtask generate`.\n{}",
                 serde_yaml_ng::to_string(content)?
             );
-            if let Some((name, text)) = reference::page(content)? {
+            if let Some((name, text)) = reference::page(&file["current"])? {
                 files.push((PathBuf::from("docs/reference").join(name), text));
             }
             for copy in COPIES {

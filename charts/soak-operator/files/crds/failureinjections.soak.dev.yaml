@@ -23,7 +23,7 @@ spec:
       name: Fault
       type: string
     - description: Affected objects
-      jsonPath: .status.targetSummary
+      jsonPath: .status['target','targetSummary']
       name: Targets
       type: string
     - jsonPath: .status.deadline
@@ -106,6 +106,12 @@ spec:
                             type: string
                           maxItems: 64
                           type: array
+                        means:
+                          description: 'Deprecated: use mode.'
+                          enum:
+                          - Node
+                          - NetworkPolicy
+                          type: string
                         mode:
                           default: Node
                           description: 'Mechanism that blocks the connections. `Node` (default): routes that a helper pod on the node adds. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
@@ -159,6 +165,10 @@ spec:
                               maxProperties: 32
                               type: object
                           type: object
+                        peers:
+                          description: 'Deprecated: use peerSelector.'
+                          maxLength: 4096
+                          type: string
                       type: object
                     node:
                       description: Fault that cordons nodes, and can drain them. Evicted pods are not restored.
@@ -207,6 +217,10 @@ spec:
                               maxProperties: 32
                               type: object
                           type: object
+                        pods:
+                          description: 'Deprecated: use podSelector.'
+                          maxLength: 4096
+                          type: string
                       type: object
                     patch:
                       description: Fault that changes fields of an object.
@@ -222,6 +236,7 @@ spec:
                           - Merge
                           - JSON
                           - Strategic
+                          - Json
                           type: string
                       required:
                       - patch
@@ -267,14 +282,34 @@ spec:
                           - SIGQUIT
                           - SIGUSR1
                           - SIGUSR2
+                          - Pause
+                          - Kill
+                          - Term
+                          - Int
+                          - Hup
+                          - Quit
+                          - Usr1
+                          - Usr2
                           type: string
                       type: object
                     resource:
                       description: Fault that creates an object, such as a Chaos Mesh experiment, and deletes it when the fault ends.
                       nullable: true
                       properties:
+                        failedWhen:
+                          description: 'Deprecated: use failureCondition.'
+                          maxLength: 4096
+                          minLength: 1
+                          nullable: true
+                          type: string
                         failureCondition:
                           description: CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends. A missing field counts as false. Any other error fails the injection if the fault is active.
+                          maxLength: 4096
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        injectedWhen:
+                          description: 'Deprecated: use successCondition.'
                           maxLength: 4096
                           minLength: 1
                           nullable: true
@@ -314,6 +349,11 @@ spec:
                           minimum: 1.0
                           nullable: true
                           type: integer
+                        diskMegabytes:
+                          description: 'Deprecated: use ephemeralStorage.'
+                          maximum: 1048576
+                          minimum: 1
+                          type: integer
                         ephemeralStorage:
                           description: Amount of the node's ephemeral storage to use, such as `1Gi`.
                           nullable: true
@@ -324,10 +364,15 @@ spec:
                           nullable: true
                           pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
                           type: string
+                        memoryMegabytes:
+                          description: 'Deprecated: use memory.'
+                          maximum: 1048576
+                          minimum: 1
+                          type: integer
                       type: object
                       x-kubernetes-validations:
                       - message: at least one of cpuWorkers, memory and ephemeralStorage is required
-                        rule: has(self.cpuWorkers) || has(self.memory) || has(self.ephemeralStorage)
+                        rule: has(self.cpuWorkers) || (has(self.memory) || has(self.memoryMegabytes)) || (has(self.ephemeralStorage) || has(self.diskMegabytes))
                     target:
                       description: Objects that the fault affects. Defaults to the `target` of the injection.
                       nullable: true
@@ -363,6 +408,10 @@ spec:
                           minLength: 1
                           nullable: true
                           type: string
+                        labelSelector:
+                          description: 'Deprecated: use selector.'
+                          maxLength: 4096
+                          type: string
                         name:
                           description: Name of a single object. Must not be set together with `selector`, `count` or `percent`.
                           maxLength: 253
@@ -382,6 +431,11 @@ spec:
                           nullable: true
                           type: integer
                         probe:
+                          anyOf:
+                          - required:
+                            - successCondition
+                          - required:
+                            - expect
                           description: HTTP request that is sent for each object. Only objects whose response meets the condition are selected, for example the leader of a database.
                           nullable: true
                           properties:
@@ -447,6 +501,11 @@ spec:
                               description: Body of the request. It can contain expressions on `object`.
                               maxLength: 16384
                               nullable: true
+                              type: string
+                            expect:
+                              description: 'Deprecated: use successCondition.'
+                              maxLength: 4096
+                              minLength: 1
                               type: string
                             headers:
                               description: HTTP headers of the request.
@@ -600,7 +659,6 @@ spec:
                               minLength: 1
                               type: string
                           required:
-                          - successCondition
                           - url
                           type: object
                         selector:
@@ -648,7 +706,7 @@ spec:
                       - message: count and percent must not be set together
                         rule: '!(has(self.count) && has(self.percent))'
                       - message: name must not be set together with selector, count or percent
-                        rule: '!(has(self.name) && (has(self.selector) || has(self.count) || has(self.percent)))'
+                        rule: '!(has(self.name) && ((has(self.selector) || has(self.labelSelector)) || has(self.count) || has(self.percent)))'
                     toxiproxy:
                       description: Fault that adds a toxic to proxies of a Toxiproxy server, or disables the proxies.
                       nullable: true
@@ -660,6 +718,14 @@ spec:
                           description: Attributes of the toxic, in the units of Toxiproxy. `latency`, `jitter` and `timeout` are in milliseconds, and `rate` is in KB/s.
                           maxProperties: 8
                           type: object
+                        direction:
+                          description: 'Deprecated: use stream.'
+                          enum:
+                          - Downstream
+                          - Upstream
+                          - ToClient
+                          - ToServer
+                          type: string
                         disabled:
                           description: Whether to disable the proxies instead of adding a toxic. This closes their connections and rejects new ones.
                           type: boolean
@@ -678,6 +744,8 @@ spec:
                           enum:
                           - Downstream
                           - Upstream
+                          - ToClient
+                          - ToServer
                           type: string
                         toxicityPercent:
                           description: Percentage of connections that the toxic affects, from 1 to 100. Defaults to 100.
@@ -1090,6 +1158,12 @@ spec:
                       type: string
                     maxItems: 64
                     type: array
+                  means:
+                    description: 'Deprecated: use mode.'
+                    enum:
+                    - Node
+                    - NetworkPolicy
+                    type: string
                   mode:
                     default: Node
                     description: 'Mechanism that blocks the connections. `Node` (default): routes that a helper pod on the node adds. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
@@ -1143,6 +1217,10 @@ spec:
                         maxProperties: 32
                         type: object
                     type: object
+                  peers:
+                    description: 'Deprecated: use peerSelector.'
+                    maxLength: 4096
+                    type: string
                 type: object
               node:
                 description: Fault that cordons nodes, and can drain them. Evicted pods are not restored.
@@ -1191,6 +1269,10 @@ spec:
                         maxProperties: 32
                         type: object
                     type: object
+                  pods:
+                    description: 'Deprecated: use podSelector.'
+                    maxLength: 4096
+                    type: string
                 type: object
               onNoTarget:
                 default: Fail
@@ -1200,6 +1282,618 @@ spec:
                 - Skip
                 - Wait
                 type: string
+              oneOf:
+                description: 'Deprecated: use alternatives.'
+                items:
+                  properties:
+                    delete:
+                      nullable: true
+                      properties:
+                        restore:
+                          type: boolean
+                      type: object
+                    dns:
+                      nullable: true
+                      properties:
+                        servers:
+                          items:
+                            maxLength: 64
+                            minLength: 1
+                            type: string
+                          maxItems: 8
+                          type: array
+                      type: object
+                    name:
+                      maxLength: 40
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    network:
+                      nullable: true
+                      properties:
+                        addresses:
+                          items:
+                            maxLength: 64
+                            minLength: 1
+                            type: string
+                          maxItems: 64
+                          type: array
+                        except:
+                          items:
+                            maxLength: 64
+                            minLength: 1
+                            type: string
+                          maxItems: 64
+                          type: array
+                        means:
+                          enum:
+                          - Node
+                          - NetworkPolicy
+                          type: string
+                        mode:
+                          default: Node
+                          enum:
+                          - Node
+                          - NetworkPolicy
+                          type: string
+                        peerCount:
+                          maximum: 1000.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        peerSelector:
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    maxLength: 1024
+                                    type: string
+                                  operator:
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    items:
+                                      maxLength: 1024
+                                      type: string
+                                    maxItems: 32
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 32
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 1024
+                                type: string
+                              maxProperties: 32
+                              type: object
+                          type: object
+                        peers:
+                          maxLength: 4096
+                          type: string
+                      type: object
+                    node:
+                      nullable: true
+                      properties:
+                        drain:
+                          type: boolean
+                        podSelector:
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    maxLength: 1024
+                                    type: string
+                                  operator:
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    items:
+                                      maxLength: 1024
+                                      type: string
+                                    maxItems: 32
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 32
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 1024
+                                type: string
+                              maxProperties: 32
+                              type: object
+                          type: object
+                        pods:
+                          maxLength: 4096
+                          type: string
+                      type: object
+                    patch:
+                      nullable: true
+                      properties:
+                        patch:
+                          x-kubernetes-preserve-unknown-fields: true
+                        type:
+                          default: Merge
+                          enum:
+                          - Merge
+                          - JSON
+                          - Strategic
+                          - Json
+                          type: string
+                      required:
+                      - patch
+                      type: object
+                    podKill:
+                      nullable: true
+                      properties:
+                        evict:
+                          type: boolean
+                        force:
+                          type: boolean
+                        gracePeriod:
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                            rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
+                      type: object
+                    process:
+                      nullable: true
+                      properties:
+                        container:
+                          maxLength: 63
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        signal:
+                          default: SIGSTOP
+                          enum:
+                          - SIGSTOP
+                          - SIGKILL
+                          - SIGTERM
+                          - SIGINT
+                          - SIGHUP
+                          - SIGQUIT
+                          - SIGUSR1
+                          - SIGUSR2
+                          - Pause
+                          - Kill
+                          - Term
+                          - Int
+                          - Hup
+                          - Quit
+                          - Usr1
+                          - Usr2
+                          type: string
+                      type: object
+                    resource:
+                      nullable: true
+                      properties:
+                        failedWhen:
+                          maxLength: 4096
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        failureCondition:
+                          maxLength: 4096
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        injectedWhen:
+                          maxLength: 4096
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        manifest:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        successCondition:
+                          maxLength: 4096
+                          minLength: 1
+                          nullable: true
+                          type: string
+                      required:
+                      - manifest
+                      type: object
+                    scale:
+                      nullable: true
+                      properties:
+                        replicas:
+                          maximum: 10000.0
+                          minimum: 0.0
+                          type: integer
+                      required:
+                      - replicas
+                      type: object
+                    stress:
+                      nullable: true
+                      properties:
+                        cpuWorkers:
+                          maximum: 256.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        diskMegabytes:
+                          maximum: 1048576
+                          minimum: 1
+                          type: integer
+                        ephemeralStorage:
+                          nullable: true
+                          pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
+                          type: string
+                        memory:
+                          nullable: true
+                          pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
+                          type: string
+                        memoryMegabytes:
+                          maximum: 1048576
+                          minimum: 1
+                          type: integer
+                      type: object
+                      x-kubernetes-validations:
+                      - message: at least one of cpuWorkers, memory and ephemeralStorage is required
+                        rule: has(self.cpuWorkers) || (has(self.memory) || has(self.memoryMegabytes)) || (has(self.ephemeralStorage) || has(self.diskMegabytes))
+                    target:
+                      nullable: true
+                      properties:
+                        apiVersion:
+                          maxLength: 317
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        count:
+                          maximum: 64.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        filter:
+                          maxLength: 4096
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        groupBy:
+                          enum:
+                          - Node
+                          - Zone
+                          nullable: true
+                          type: string
+                        kind:
+                          maxLength: 63
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        labelSelector:
+                          maxLength: 4096
+                          type: string
+                        name:
+                          maxLength: 253
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        namespace:
+                          maxLength: 253
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        percent:
+                          maximum: 100.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        probe:
+                          anyOf:
+                          - required:
+                            - successCondition
+                          - required:
+                            - expect
+                          nullable: true
+                          properties:
+                            auth:
+                              nullable: true
+                              properties:
+                                basic:
+                                  nullable: true
+                                  properties:
+                                    secretName:
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - secretName
+                                  type: object
+                                bearerToken:
+                                  nullable: true
+                                  properties:
+                                    configMapKeyRef:
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                    secretKeyRef:
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                  type: object
+                              type: object
+                            body:
+                              maxLength: 16384
+                              nullable: true
+                              type: string
+                            expect:
+                              maxLength: 4096
+                              minLength: 1
+                              type: string
+                            headers:
+                              items:
+                                properties:
+                                  name:
+                                    maxLength: 256
+                                    minLength: 1
+                                    type: string
+                                  value:
+                                    maxLength: 4096
+                                    nullable: true
+                                    type: string
+                                  valueFrom:
+                                    nullable: true
+                                    properties:
+                                      configMapKeyRef:
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                      secretKeyRef:
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                    type: object
+                                required:
+                                - name
+                                type: object
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-map-keys:
+                              - name
+                              x-kubernetes-list-type: map
+                            method:
+                              nullable: true
+                              pattern: ^(GET|HEAD|POST|PUT)$
+                              type: string
+                            successCondition:
+                              maxLength: 4096
+                              minLength: 1
+                              type: string
+                            tls:
+                              nullable: true
+                              properties:
+                                caBundle:
+                                  maxLength: 65536
+                                  nullable: true
+                                  type: string
+                                caBundleFrom:
+                                  nullable: true
+                                  properties:
+                                    configMapKeyRef:
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                    secretKeyRef:
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                  type: object
+                                clientCertificate:
+                                  nullable: true
+                                  properties:
+                                    secretName:
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - secretName
+                                  type: object
+                                insecureSkipVerify:
+                                  type: boolean
+                                serverName:
+                                  maxLength: 253
+                                  minLength: 1
+                                  nullable: true
+                                  type: string
+                              type: object
+                            url:
+                              maxLength: 2048
+                              minLength: 1
+                              type: string
+                          required:
+                          - url
+                          type: object
+                        selector:
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    maxLength: 1024
+                                    type: string
+                                  operator:
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    items:
+                                      maxLength: 1024
+                                      type: string
+                                    maxItems: 32
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 32
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 1024
+                                type: string
+                              maxProperties: 32
+                              type: object
+                          type: object
+                      type: object
+                      x-kubernetes-validations:
+                      - message: count and percent must not be set together
+                        rule: '!(has(self.count) && has(self.percent))'
+                      - message: name must not be set together with selector, count or percent
+                        rule: '!(has(self.name) && ((has(self.selector) || has(self.labelSelector)) || has(self.count) || has(self.percent)))'
+                    toxiproxy:
+                      nullable: true
+                      properties:
+                        attributes:
+                          additionalProperties:
+                            format: int64
+                            type: integer
+                          maxProperties: 8
+                          type: object
+                        direction:
+                          enum:
+                          - Downstream
+                          - Upstream
+                          - ToClient
+                          - ToServer
+                          type: string
+                        disabled:
+                          type: boolean
+                        proxies:
+                          items:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                        stream:
+                          default: Downstream
+                          enum:
+                          - Downstream
+                          - Upstream
+                          - ToClient
+                          - ToServer
+                          type: string
+                        toxicityPercent:
+                          maximum: 100.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        type:
+                          nullable: true
+                          pattern: ^(latency|bandwidth|slow_close|timeout|reset_peer|slicer|limit_data)$
+                          type: string
+                        url:
+                          maxLength: 2048
+                          minLength: 1
+                          pattern: ^https?://
+                          type: string
+                      required:
+                      - proxies
+                      - url
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'either type or disabled: true is required'
+                        rule: has(self.type) != (has(self.disabled) && self.disabled)
+                  required:
+                  - name
+                  type: object
+                  x-kubernetes-validations:
+                  - message: an alternative must have exactly one of podKill, delete, scale, patch, process, network, dns, toxiproxy, stress, node, resource
+                    rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.node), has(self.resource)].exists_one(set, set)'
+                maxItems: 16
+                minItems: 1
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               patch:
                 description: Fault that changes fields of an object.
                 nullable: true
@@ -1214,6 +1908,7 @@ spec:
                     - Merge
                     - JSON
                     - Strategic
+                    - Json
                     type: string
                 required:
                 - patch
@@ -1259,6 +1954,14 @@ spec:
                     - SIGQUIT
                     - SIGUSR1
                     - SIGUSR2
+                    - Pause
+                    - Kill
+                    - Term
+                    - Int
+                    - Hup
+                    - Quit
+                    - Usr1
+                    - Usr2
                     type: string
                 type: object
               recovery:
@@ -1295,6 +1998,11 @@ spec:
                     - name
                     type: object
                   probe:
+                    anyOf:
+                    - required:
+                      - successCondition
+                    - required:
+                      - expect
                     description: HTTP request that succeeds if the system is healthy. It is repeated every 500ms until it succeeds. If the URL is that of a Service, another replica can respond before the target has recovered.
                     nullable: true
                     properties:
@@ -1361,6 +2069,11 @@ spec:
                         maxLength: 16384
                         nullable: true
                         type: string
+                      expect:
+                        description: 'Deprecated: use successCondition.'
+                        maxLength: 4096
+                        minLength: 1
+                        type: string
                       headers:
                         description: HTTP headers of the request.
                         items:
@@ -1513,8 +2226,32 @@ spec:
                         minLength: 1
                         type: string
                     required:
-                    - successCondition
                     - url
+                    type: object
+                  resource:
+                    description: 'Deprecated: use objectRef.'
+                    nullable: true
+                    properties:
+                      apiVersion:
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      kind:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      name:
+                        maxLength: 1024
+                        minLength: 1
+                        type: string
+                      namespace:
+                        maxLength: 1024
+                        nullable: true
+                        type: string
+                    required:
+                    - apiVersion
+                    - kind
+                    - name
                     type: object
                   successCondition:
                     description: CEL condition on `object` that is true if the system is healthy, such as `ready(object)`. Requires `objectRef`.
@@ -1530,16 +2267,34 @@ spec:
                     x-kubernetes-validations:
                     - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
                       rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
+                  until:
+                    description: 'Deprecated: use successCondition.'
+                    maxLength: 4096
+                    minLength: 1
+                    nullable: true
+                    type: string
                 type: object
                 x-kubernetes-validations:
                 - message: either probe or both objectRef and successCondition are required
-                  rule: has(self.objectRef) == has(self.successCondition) && (has(self.objectRef) || has(self.probe))
+                  rule: (has(self.objectRef) || has(self.resource)) == (has(self.successCondition) || has(self.until)) && ((has(self.objectRef) || has(self.resource)) || has(self.probe))
               resource:
                 description: Fault that creates an object, such as a Chaos Mesh experiment, and deletes it when the fault ends.
                 nullable: true
                 properties:
+                  failedWhen:
+                    description: 'Deprecated: use failureCondition.'
+                    maxLength: 4096
+                    minLength: 1
+                    nullable: true
+                    type: string
                   failureCondition:
                     description: CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends. A missing field counts as false. Any other error fails the injection if the fault is active.
+                    maxLength: 4096
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  injectedWhen:
+                    description: 'Deprecated: use successCondition.'
                     maxLength: 4096
                     minLength: 1
                     nullable: true
@@ -1571,10 +2326,11 @@ spec:
                 type: object
               seed:
                 description: Seed for random choices. Injections with the same seed make the same choices. Defaults to a value derived from the injection's UID.
+                maxLength: 128
                 maximum: 9007199254740991.0
                 minimum: 0.0
                 nullable: true
-                type: integer
+                x-kubernetes-int-or-string: true
               serviceAccountName:
                 description: Name of the service account whose permissions are used to inject and revert the fault, in the namespace of the injection.
                 maxLength: 253
@@ -1603,6 +2359,11 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  diskMegabytes:
+                    description: 'Deprecated: use ephemeralStorage.'
+                    maximum: 1048576
+                    minimum: 1
+                    type: integer
                   ephemeralStorage:
                     description: Amount of the node's ephemeral storage to use, such as `1Gi`.
                     nullable: true
@@ -1613,10 +2374,15 @@ spec:
                     nullable: true
                     pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
                     type: string
+                  memoryMegabytes:
+                    description: 'Deprecated: use memory.'
+                    maximum: 1048576
+                    minimum: 1
+                    type: integer
                 type: object
                 x-kubernetes-validations:
                 - message: at least one of cpuWorkers, memory and ephemeralStorage is required
-                  rule: has(self.cpuWorkers) || has(self.memory) || has(self.ephemeralStorage)
+                  rule: has(self.cpuWorkers) || (has(self.memory) || has(self.memoryMegabytes)) || (has(self.ephemeralStorage) || has(self.diskMegabytes))
               target:
                 description: Objects that the fault affects. At least one of `name`, `selector`, `filter` and `probe` is required. `toxiproxy` and `resource` faults have no target.
                 nullable: true
@@ -1652,6 +2418,10 @@ spec:
                     minLength: 1
                     nullable: true
                     type: string
+                  labelSelector:
+                    description: 'Deprecated: use selector.'
+                    maxLength: 4096
+                    type: string
                   name:
                     description: Name of a single object. Must not be set together with `selector`, `count` or `percent`.
                     maxLength: 253
@@ -1671,6 +2441,11 @@ spec:
                     nullable: true
                     type: integer
                   probe:
+                    anyOf:
+                    - required:
+                      - successCondition
+                    - required:
+                      - expect
                     description: HTTP request that is sent for each object. Only objects whose response meets the condition are selected, for example the leader of a database.
                     nullable: true
                     properties:
@@ -1737,6 +2512,11 @@ spec:
                         maxLength: 16384
                         nullable: true
                         type: string
+                      expect:
+                        description: 'Deprecated: use successCondition.'
+                        maxLength: 4096
+                        minLength: 1
+                        type: string
                       headers:
                         description: HTTP headers of the request.
                         items:
@@ -1889,7 +2669,6 @@ spec:
                         minLength: 1
                         type: string
                     required:
-                    - successCondition
                     - url
                     type: object
                   selector:
@@ -1937,7 +2716,7 @@ spec:
                 - message: count and percent must not be set together
                   rule: '!(has(self.count) && has(self.percent))'
                 - message: name must not be set together with selector, count or percent
-                  rule: '!(has(self.name) && (has(self.selector) || has(self.count) || has(self.percent)))'
+                  rule: '!(has(self.name) && ((has(self.selector) || has(self.labelSelector)) || has(self.count) || has(self.percent)))'
               toxiproxy:
                 description: Fault that adds a toxic to proxies of a Toxiproxy server, or disables the proxies.
                 nullable: true
@@ -1949,6 +2728,14 @@ spec:
                     description: Attributes of the toxic, in the units of Toxiproxy. `latency`, `jitter` and `timeout` are in milliseconds, and `rate` is in KB/s.
                     maxProperties: 8
                     type: object
+                  direction:
+                    description: 'Deprecated: use stream.'
+                    enum:
+                    - Downstream
+                    - Upstream
+                    - ToClient
+                    - ToServer
+                    type: string
                   disabled:
                     description: Whether to disable the proxies instead of adding a toxic. This closes their connections and rejects new ones.
                     type: boolean
@@ -1967,6 +2754,8 @@ spec:
                     enum:
                     - Downstream
                     - Upstream
+                    - ToClient
+                    - ToServer
                     type: string
                   toxicityPercent:
                     description: Percentage of connections that the toxic affects, from 1 to 100. Defaults to 100.
@@ -2005,11 +2794,17 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: an injection must have exactly one of podKill, delete, scale, patch, process, network, dns, toxiproxy, stress, node, resource, alternatives
-              rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.node), has(self.resource), has(self.alternatives)].exists_one(set, set)'
+              rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.node), has(self.resource), (has(self.alternatives) || has(self.oneOf))].exists_one(set, set)'
           status:
             description: Status of an injection.
             nullable: true
             properties:
+              acceptedAt:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
+              candidates:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               cluster:
                 description: ID of the cluster, which contains the UID of its namespace `kube-system` and a digest of its URL and certificate authority.
                 type: string
@@ -2068,6 +2863,12 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
+              ending:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
+              failure:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               failureMessage:
                 description: Error that caused the injection to fail. If the injection was aborted before it started, the error that blocked its start.
                 type: string
@@ -2091,6 +2892,11 @@ spec:
               journal:
                 description: Affected objects, with the data that is needed to revert the fault. The journal is stored before the fault is injected.
                 items:
+                  anyOf:
+                  - required:
+                    - revert
+                  - required:
+                    - undo
                   description: Target of a fault, with the data that is needed to revert the fault.
                   properties:
                     injectedAt:
@@ -2124,6 +2930,8 @@ spec:
                       - TargetDeleted
                       - NotInjected
                       - LeftBehind
+                      - Gone
+                      - NeverBegan
                       type: string
                     target:
                       description: Object that the fault affects.
@@ -2147,8 +2955,10 @@ spec:
                           description: UID of the object. Empty if the object has no UID or doesn't exist yet.
                           type: string
                       type: object
+                    undo:
+                      description: Deprecated.
+                      x-kubernetes-preserve-unknown-fields: true
                   required:
-                  - revert
                   - target
                   type: object
                 type: array
@@ -2233,6 +3043,12 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
+              revertingAt:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
+              target:
+                description: Deprecated.
+                x-kubernetes-preserve-unknown-fields: true
               targetSummary:
                 default: ''
                 description: Summary of the affected objects, such as `Pod db/etcd-0 and 2 more`.

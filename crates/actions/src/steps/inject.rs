@@ -53,7 +53,7 @@ fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
 
 /// Returns what the status of the injection means for the step.
 fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
-    let status = FailureInjectionStatus::deserialize(&object["status"]).unwrap_or_default();
+    let status: FailureInjectionStatus = Deserialize::deserialize(&object["status"]).unwrap_or_default();
     if is_outage(&status.reason) && status.phase == InjectionPhase::Pending {
         return StepObservation::Pending { message: describe(&"".into(), &status), reason: Reason::ServerUnavailable };
     }

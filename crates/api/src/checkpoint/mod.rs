@@ -3,7 +3,7 @@
 //! The size is limited. The status contains the steps of one section (up to [`MAX_STEPS`]), ten recent cycles, [`MAX_METRICS`]
 //! distributions and [`MAX_TRACKED_OBJECTS`] tracked objects. The engine shortens long strings.
 //!
-//! This folder may use the specs and the records. Users read none of its fields directly.
+//! This folder may use the specs, the records and the renames. Users read none of its fields directly.
 
 use std::collections::BTreeMap;
 
@@ -15,6 +15,7 @@ use super::Condition;
 use crate::{
     Reason,
     records::{CycleHistory, SuccessRate},
+    renames::is_earlier_digest,
     spec::step::DeleteAfter,
     status::condition::unobserved,
 };
@@ -229,6 +230,7 @@ pub struct Termination {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, educe::Educe)]
 #[educe(Default)]
 #[serde(remote = "Self", default, rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts of the stored format")]
 pub struct RunState {
     /// Generation of the spec that the status describes, or -1 if the run was not reconciled yet.
     #[educe(Default = unobserved())]
@@ -247,6 +249,9 @@ pub struct RunState {
     pub rerun_token: Option<String>,
     /// Digest of all fields of the spec that must not change during the run attempt.
     pub spec_digest: String,
+    /// Whether format 1 has computed `spec_digest`, so that it differs from today's digest of the same spec.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_earlier_digest: bool,
     /// Time at which the run attempt started.
     pub started_at: Option<DateTime<Utc>>,
     /// Time at which the run attempt finished.
@@ -360,6 +365,11 @@ impl RunState {
         let steps = section.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
         let live = steps.filter(|(_, step)| step.state.is_live());
         live.map(|(phase, step)| section.step_key(self.attempt, phase, step)).collect()
+    }
+
+    /// Returns whether the run attempt has a stored spec, given the text and today's digest of that spec.
+    pub fn has_spec(&self, text: &str, digest: &str) -> bool {
+        self.spec_digest == digest || self.has_earlier_digest && is_earlier_digest(text, &self.spec_digest)
     }
 
     /// Returns the states of the monitors.

@@ -95,7 +95,8 @@ pub struct PendingRecord {
     /// Section and cycle of the record.
     #[serde(flatten)]
     pub record: RecordRef,
-    /// Digest of the record. Tenants can replace the ConfigMap, but not the status.
+    /// Digest of the record. Tenants can replace the ConfigMap, but not the status. Empty if format 1 has stored the record.
+    #[serde(default)]
     pub digest: String,
 }
 

@@ -262,7 +262,8 @@ pub struct PhaseRecord {
 /// Record of a section of a run: the setup, a cycle or the cleanup.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
+#[schemars(rename = "CycleRecord")]
 pub struct CycleRecord {
     /// Name and version of the schema.
     pub schema: CycleSchema,

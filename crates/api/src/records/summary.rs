@@ -99,7 +99,8 @@ pub struct SectionSummary {
 /// Summary of a run attempt. It is written last, when the verdict is final.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
+#[schemars(rename = "SummaryRecord")]
 pub struct SummaryRecord {
     /// Name and version of the schema.
     pub schema: SummarySchema,

@@ -1,6 +1,7 @@
 //! `FailureInjection` resource, which injects one fault and reverts it.
 // Clippy reports the repeated attribute names of printer columns as duplicates.
 #![allow(clippy::duplicated_attributes)]
+#![allow(dead_code, reason = "`KubeSchema` copies the spec, and with `remote` serde reads no field of the copy")]
 
 use chrono::{DateTime, Utc};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
@@ -236,7 +237,7 @@ pub struct Alternative {
     printcolumn(name = "Message", type_ = "string", json_path = ".status.message", priority = 1),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
 #[x_kube(validation = exactly_one("an injection", Fault::KINDS, &["alternatives"]))]
 pub struct FailureInjectionSpec {
     /// Name of the service account whose permissions are used to inject and revert the fault, in the namespace of the injection.

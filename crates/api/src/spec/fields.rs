@@ -8,7 +8,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 use kube::CustomResourceExt;
 use serde_json::Value;
 
-use crate::{Duration, FailureInjection, SoakRun, duration};
+use crate::{Duration, FailureInjection, SoakRun, duration, renames};
 
 /// Fields whose strings are names or thresholds that the operator reads before it evaluates expressions. Other strings without a pattern
 /// can contain expressions, or are expressions.
@@ -208,7 +208,8 @@ impl Fields {
         match (self, value) {
             (Self::Object(known), Value::Object(fields)) => fields.iter().try_for_each(|(name, value)| {
                 let path = format!("{path}.{name}");
-                let Some(field) = known.get(name) else {
+                let left_for_later = || renames::is_left_for_later(name, value).then_some(&Self::Any);
+                let Some(field) = known.get(name).or_else(left_for_later) else {
                     let names: Vec<&str> = known.keys().map(String::as_str).collect();
                     return Err(UnknownField {
                         path,

@@ -1,6 +1,7 @@
 //! `SoakRun` resource, which executes cycles of steps and ends with a verdict.
 // Clippy reports the repeated attribute names of printer columns as duplicates.
 #![allow(clippy::duplicated_attributes)]
+#![allow(dead_code, reason = "`KubeSchema` copies the spec, and with `remote` serde reads no field of the copy")]
 
 use std::collections::BTreeMap;
 
@@ -186,7 +187,7 @@ pub enum SuspendedTimePolicy {
     printcolumn(name = "Message", type_ = "string", json_path = ".status.message", priority = 1),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
 #[x_kube(validation = (
     "has(self.cycles) || has(self.duration) || has(self.templateRef)",
     "cycles or duration is required"

@@ -1,6 +1,7 @@
 //! `SoakSchedule` resource, which creates runs at scheduled times.
 // Clippy reports the repeated attribute names of printer columns as duplicates.
 #![allow(clippy::duplicated_attributes)]
+#![allow(dead_code, reason = "`KubeSchema` copies the spec, and with `remote` serde reads no field of the copy")]
 
 use std::collections::BTreeMap;
 
@@ -79,7 +80,7 @@ pub struct RunTemplate {
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
 pub struct SoakScheduleSpec {
     /// Schedule in cron format: minute, hour, day of month, month and day of week, such as `0 22 * * *`. Alternatively, one of `@hourly`,
     /// `@daily`, `@midnight`, `@weekly`, `@monthly` and `@yearly`.
@@ -167,7 +168,7 @@ pub struct FinishedRun {
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema, educe::Educe)]
 #[educe(Default)]
-#[serde(rename_all = "camelCase", default)]
+#[serde(remote = "Self", rename_all = "camelCase", default)]
 pub struct SoakScheduleStatus {
     /// Generation of the spec that the status describes, or -1 if the schedule was not reconciled yet.
     #[serde(default = "unobserved")]

@@ -1,6 +1,7 @@
 //! `SoakTemplate` resource, which contains fields and parameters for runs.
 // Clippy reports the repeated attribute names of printer columns as duplicates.
 #![allow(clippy::duplicated_attributes)]
+#![allow(dead_code, reason = "`KubeSchema` copies the spec, and with `remote` serde reads no field of the copy")]
 
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
@@ -77,7 +78,7 @@ pub struct TemplateParameter {
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
 pub struct SoakTemplateSpec {
     /// Parameters that runs can set.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

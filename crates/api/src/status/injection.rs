@@ -280,7 +280,7 @@ fn anything(_: &mut SchemaGenerator) -> Schema {
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema, educe::Educe)]
 #[educe(Default)]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
 // The operator always writes the whole status. Without this, the API server tracks the owner of each field, which takes a fifth of the time of a write.
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct FailureInjectionStatus {

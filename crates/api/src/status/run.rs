@@ -16,6 +16,7 @@ use crate::{
         encoding::{CheckpointError, MAX_BYTES, read, write},
         is_zero,
     },
+    renames::{self, table::RUN_STATUS},
     spec::monitor::Severity,
     status::condition::unobserved,
 };
@@ -229,7 +230,14 @@ impl Serialize for RunState {
 
 impl<'de> Deserialize<'de> for RunState {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        StoredStatus::deserialize(deserializer).map(StoredStatus::restore)
+        let mut stored = serde_json::Value::deserialize(deserializer)?;
+        // Format 1 has no checkpoint, because its status is the complete state.
+        let state = if stored.get("checkpoint").is_none() && !renames::upgrade(&RUN_STATUS, &mut stored).is_empty() {
+            Self::deserialize(stored).map(|state| Self { has_earlier_digest: true, ..state })
+        } else {
+            StoredStatus::deserialize(stored).map(StoredStatus::restore)
+        };
+        state.map_err(serde::de::Error::custom)
     }
 }
 

@@ -183,8 +183,10 @@ fn prepare_attempt(digest: &str, status: &mut RunState, context: &mut Context<'_
         status.rerun_token.clone_from(&spec.rerun_token);
         status.queued_at = Some(context.now);
     }
-    if status.spec_digest.is_empty() {
+    // The admission policy has kept the spec of an earlier release unchanged.
+    if status.spec_digest.is_empty() || status.has_earlier_digest && !digest.is_empty() {
         digest.clone_into(&mut status.spec_digest);
+        status.has_earlier_digest = false;
     }
     true
 }

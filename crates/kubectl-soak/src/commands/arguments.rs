@@ -65,6 +65,8 @@ pub(super) enum Command {
         #[arg(short, long, value_enum, value_name = "FORMAT")]
         output: Option<DataFormat>,
     },
+    /// Replace the deprecated names of an earlier release in files. Comments and formatting stay.
+    Migrate(super::migrate::MigrateOptions),
     /// Print the service account, the smallest roles and the bindings that runs, templates, schedules and injections need.
     Rbac(RbacOptions),
     /// Print the script with which kubectl completes commands, options and names. Save it as the executable file `kubectl_complete-soak` in a

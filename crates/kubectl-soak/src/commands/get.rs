@@ -29,6 +29,7 @@ use soak_api::{
     FailureInjection, Reason, RunState, SoakRun,
     checkpoint::{AlertState, LoadStatus, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
     names::label,
+    renames,
     text::printable,
 };
 use soak_limits::clock;
@@ -116,6 +117,10 @@ fn current_loads(status: &RunState) -> String {
 
 /// Returns a table with the columns of `kubectl get soakruns`. While a run sends a load, it also has the current figures of the first one.
 fn format_list(runs: &[Value], all_namespaces: bool, is_wide: bool, now: DateTime<Utc>) -> String {
+    let mut runs = runs.to_vec();
+    for run in &mut runs {
+        renames::upgrade_object(run);
+    }
     let columns = [
         ("NAMESPACE", "/metadata/namespace", all_namespaces),
         ("NAME", "/metadata/name", true),
@@ -138,7 +143,7 @@ fn format_list(runs: &[Value], all_namespaces: bool, is_wide: bool, now: DateTim
         None | Some(Value::Null | Value::String(_)) => "-".to_owned(),
         Some(value) => value.to_string(),
     };
-    let mut runs = Vec::from_iter(runs);
+    let mut runs = Vec::from_iter(&runs);
     // RFC 3339 times in UTC have the order of their text.
     runs.sort_by_key(|&run| ["namespace", "creationTimestamp", "name"].map(|field| run["metadata"][field].as_str()));
     let rows: Vec<Vec<String>> =

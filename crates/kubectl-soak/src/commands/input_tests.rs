@@ -32,6 +32,12 @@ fn object(kind: &str, spec: &str) -> String {
 }
 
 #[test]
+fn merge_key_replaces_earlier_fields_as_in_kubectl() {
+    let text = "a: &a {x: 1, z: 1}\nb: &b {x: 2, w: 2}\nmerged: {x: 3, <<: [*a, *b], z: 3}\n";
+    assert_eq!(manifest::parse("a", text).unwrap()[0].value["merged"], serde_json::json!({"x": 1, "z": 3, "w": 2}));
+}
+
+#[test]
 fn files_that_kubectl_accepts_are_valid() {
     let json = serde_json::to_string_pretty(&manifest::parse("a", RUN).unwrap()[0].value).unwrap();
     let utf16 = format!("\u{feff}{}", RUN.replace('\n', "\r\n")).encode_utf16().flat_map(u16::to_le_bytes).collect();

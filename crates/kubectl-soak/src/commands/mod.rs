@@ -16,6 +16,7 @@ mod get;
 #[cfg(test)]
 mod input_tests;
 mod logs;
+mod migrate;
 mod rbac;
 mod records;
 mod reproduce;
@@ -70,6 +71,7 @@ fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
             let namespace = arguments.cluster.namespace.unwrap_or_else(|| Target::default().namespace);
             validate_files(&files, permissions.then(|| Target { namespace, ..Target::default() }), output)
         }
+        Command::Migrate(options) => migrate::migrate(options),
         Command::Completion => print(complete::SCRIPT).map(|()| ExitCode::SUCCESS),
         Command::Complete { words } => print_raw(&complete::complete(words)).map(|()| ExitCode::SUCCESS),
     }

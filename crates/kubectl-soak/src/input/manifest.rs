@@ -11,9 +11,10 @@ use serde::{
     de::{MapAccess, SeqAccess, Visitor},
 };
 use serde_json::Value;
-use serde_saphyr::Spanned;
+use serde_saphyr::{Spanned, options::MergeKeyPolicy};
 
 use super::text;
+use soak_api::renames::{self, Rename};
 
 /// Extensions of the files that are read from a directory.
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
@@ -34,8 +35,11 @@ pub struct Manifest {
     pub path: String,
     /// Number of the YAML document that contains the object, starting at 1.
     pub document: usize,
+    /// The object with today's names.
     pub value: Value,
-    node: Spanned<Node>,
+    /// Deprecated names in the object as it was written.
+    pub renames: Vec<Rename>,
+    pub(super) node: Spanned<Node>,
 }
 
 impl Manifest {
@@ -68,14 +72,19 @@ impl Manifest {
         }
         line
     }
+
+    /// Returns a line for each deprecated name, in the format of compilers.
+    pub fn deprecations(&self) -> impl Iterator<Item = String> {
+        self.renames.iter().map(|it| format!("{}:{}: {it}", self.path, self.line(&it.path())))
+    }
 }
 
 /// Value with the positions of its parts.
 #[derive(Debug)]
-enum Node {
+pub(super) enum Node {
     Scalar(Value),
     List(Vec<Spanned<Node>>),
-    Map(Vec<(Spanned<String>, Spanned<Node>)>),
+    Map(Vec<Field>),
 }
 
 impl Node {
@@ -140,45 +149,75 @@ impl<'de> Visitor<'de> for NodeVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<Node, A::Error> {
         let mut fields = Vec::new();
-        while let Some(field) = access.next_entry()? {
-            fields.push(field);
+        while let Some((name, value)) = access.next_entry::<Spanned<String>, Spanned<Node>>()? {
+            if name.value == "<<" {
+                merge(&mut fields, value.value).map_err(serde::de::Error::custom)?;
+            } else {
+                set(&mut fields, (name, value));
+            }
         }
         Ok(Node::Map(fields))
     }
 }
 
+pub(super) type Field = (Spanned<String>, Spanned<Node>);
+
+fn set(fields: &mut Vec<Field>, field: Field) {
+    fields.retain(|(name, _)| name.value != field.0.value);
+    fields.push(field);
+}
+
+/// Applies the merge key `<<` as kubectl does: unlike in the standard, it also replaces the fields before it. Of several maps, the first wins.
+fn merge(fields: &mut Vec<Field>, merged: Node) -> Result<(), &'static str> {
+    match merged {
+        Node::Map(merged) => merged.into_iter().for_each(|field| set(fields, field)),
+        Node::List(maps) => maps.into_iter().rev().try_for_each(|map| merge(fields, map.value))?,
+        Node::Scalar(_) => return Err("`<<` must have a map or a list of maps, such as `<<: *defaults`"),
+    }
+    Ok(())
+}
+
 /// Reads the objects in files, in the files of directories, or in standard input (`-`).
 pub fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, ManifestError> {
     let mut manifests = Vec::new();
-    for path in paths {
-        let failed = |path: &Path| {
-            let path = path.display().to_string();
-            move |source| ManifestError::Read { path, source }
-        };
-        if path.is_dir() {
-            let entries: Result<Vec<_>, _> = fs::read_dir(path).map_err(failed(path))?.collect();
-            let mut files: Vec<PathBuf> = entries.map_err(failed(path))?.iter().map(fs::DirEntry::path).collect();
-            files.retain(|file| {
-                file.extension().is_some_and(|extension| EXTENSIONS.iter().any(|known| extension == *known))
-            });
-            files.sort();
-            for file in files {
-                manifests.extend(parse_bytes(&file, &fs::read(&file).map_err(failed(&file))?)?);
-            }
-            continue;
-        }
-        let mut bytes = Vec::new();
-        if path.as_os_str() == "-" {
-            io::stdin().read_to_end(&mut bytes).map_err(failed(path))?;
-        } else {
-            bytes = fs::read(path).map_err(failed(path))?;
-        }
-        manifests.extend(parse_bytes(path, &bytes)?);
+    for file in files(paths)? {
+        manifests.extend(parse_bytes(&file, &read_bytes(&file)?)?);
     }
     Ok(manifests)
 }
 
-fn parse_bytes(path: &Path, bytes: &[u8]) -> Result<Vec<Manifest>, ManifestError> {
+/// Returns the paths, with the files of each directory in its place.
+pub fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, ManifestError> {
+    let mut files = Vec::new();
+    for path in paths {
+        if !path.is_dir() {
+            files.push(path.clone());
+            continue;
+        }
+        let entries: Result<Vec<_>, _> = fs::read_dir(path).map_err(read_error(path))?.collect();
+        let mut found: Vec<PathBuf> = entries.map_err(read_error(path))?.iter().map(fs::DirEntry::path).collect();
+        found.retain(|file| file.extension().is_some_and(|extension| EXTENSIONS.iter().any(|it| extension == *it)));
+        found.sort();
+        files.extend(found);
+    }
+    Ok(files)
+}
+
+/// Returns the content of a file, or of standard input (`-`).
+pub fn read_bytes(path: &Path) -> Result<Vec<u8>, ManifestError> {
+    if path.as_os_str() != "-" {
+        return fs::read(path).map_err(read_error(path));
+    }
+    let mut bytes = Vec::new();
+    io::stdin().read_to_end(&mut bytes).map_err(read_error(path))?;
+    Ok(bytes)
+}
+
+fn read_error(path: &Path) -> impl FnOnce(io::Error) -> ManifestError {
+    move |source| ManifestError::Read { path: path.display().to_string(), source }
+}
+
+pub fn parse_bytes(path: &Path, bytes: &[u8]) -> Result<Vec<Manifest>, ManifestError> {
     let (path, problem) =
         (path.display().to_string(), "the line is not valid UTF-8; save the file as UTF-8".to_owned());
     parse(&path, &text::decode(bytes).map_err(|line| ManifestError::Syntax { path: path.clone(), line, problem })?)
@@ -203,7 +242,8 @@ pub fn parse(path: &str, text: &str) -> Result<Vec<Manifest>, ManifestError> {
                 let values = value.pointer_mut(map).and_then(Value::as_object_mut).into_iter().flatten();
                 values.filter(|(_, it)| it.is_null()).for_each(|(_, it)| *it = "".into());
             }
-            manifests.push(Manifest { path: path.to_owned(), document: index + 1, value, node });
+            let renames = renames::upgrade_object(&mut value);
+            manifests.push(Manifest { path: path.to_owned(), document: index + 1, value, renames, node });
         }
     }
     Ok(manifests)
@@ -215,7 +255,7 @@ fn parse_yaml(text: &str) -> Result<Vec<Spanned<Node>>, serde_saphyr::Error> {
     let mut comments = text.matches('#').count();
     loop {
         let budget = serde_saphyr::budget! { enforce_alias_anchor_ratio: false };
-        let options = serde_saphyr::options! { with_snippet: false, legacy_octal_numbers: true, budget: budget };
+        let options = serde_saphyr::options! { with_snippet: false, legacy_octal_numbers: true, merge_keys: MergeKeyPolicy::AsOrdinary, budget: budget };
         let result = serde_saphyr::from_multiple_with_options(&text, options);
         let touching = result.as_ref().err().filter(|it| it.to_string().contains("comments must be separated"));
         match touching

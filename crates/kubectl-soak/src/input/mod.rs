@@ -3,6 +3,7 @@
 //! This folder needs no cluster, and may use no command.
 
 pub(crate) mod manifest;
+pub(crate) mod migration;
 pub(crate) mod parameters;
 pub(crate) mod runs;
 pub(crate) mod schema;

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::manifest::Manifest;
-use soak_api::{SoakRunSpec, spec::soaktemplate::SoakTemplateSpec};
+use soak_api::{
+    SoakRunSpec,
+    renames::{self, Upgradable},
+    spec::soaktemplate::SoakTemplateSpec,
+};
 use soak_plan::{Plan, PlanError, run::template};
 
 /// Templates by name.
@@ -21,8 +24,8 @@ pub fn templates(manifests: &[Manifest]) -> Templates {
     templates.collect()
 }
 
-pub fn parse<T: DeserializeOwned>(spec: &Value) -> Result<T, PlanError> {
-    serde_path_to_error::deserialize(spec).map_err(|error| {
+pub fn parse<T: Upgradable>(spec: &Value) -> Result<T, PlanError> {
+    renames::parse(spec.clone()).map_err(|error| {
         let path = if error.path().iter().len() == 0 { "spec".to_owned() } else { format!("spec.{}", error.path()) };
         PlanError::new(path, error.inner().to_string())
     })

@@ -91,11 +91,14 @@ pub async fn restore_spec(
     cache: &RunCache,
 ) -> Result<Option<Arc<SoakRun>>, ResolveError> {
     let status = run.status.as_ref().filter(|status| status.started_at.is_some() && !status.phase.is_final());
-    let Some(RunState { attempt, spec_digest, rerun_token: started_token, .. }) = status else { return Ok(None) };
+    let Some(RunState { attempt, spec_digest, has_earlier_digest, rerun_token: started_token, .. }) = status else {
+        return Ok(None);
+    };
     // The digest of a run with a template is that of the resolved spec, which the attempt keeps until the next rerun.
-    let is_unchanged = match run.spec.template_ref {
-        Some(_) => run.spec.rerun_token == *started_token,
-        None => *ctx.plans.digest(run) == **spec_digest,
+    let is_unchanged = if run.spec.template_ref.is_some() || *has_earlier_digest {
+        run.spec.rerun_token == *started_token
+    } else {
+        *ctx.plans.digest(run) == **spec_digest
     };
     if is_unchanged {
         return Ok(None);
@@ -170,7 +173,11 @@ async fn resolved_spec(
     let status = run.status.as_ref().filter(|status| status.attempt == attempt && !status.spec_digest.is_empty());
     if let (Some(found), Some(status)) = (&found, status) {
         let spec = parse_spec(&config_map, found)?;
-        return if run::digest(&spec) == status.spec_digest { Ok(spec) } else { Err(unexpected_spec(&config_map)) };
+        return if status.has_spec(&found.text, &run::digest(&spec)) {
+            Ok(spec)
+        } else {
+            Err(unexpected_spec(&config_map))
+        };
     }
     let templates: Api<SoakTemplate> = Api::namespaced(ctx.controller.client.clone(), &namespace);
     let Some(template) = templates.get_opt(template).await.map_err(|error| rejected(ctx, run, error))? else {

@@ -25,6 +25,7 @@ use soak_api::{
     SoakRun, SoakRunSpec, limits,
     names::{GROUP, label},
     records::{CrdVersion, ObjectState, Provenance, RunRef, Snapshot, SnapshotTrigger},
+    renames,
     spec::{evidence::SnapshotSelection, monitor::ResourceMonitor, selector},
 };
 use soak_expr::render_json;
@@ -77,6 +78,14 @@ pub struct RunStart {
     pub snapshot: Option<Snapshot>,
 }
 
+impl RunStart {
+    fn parse(text: &str) -> Option<Self> {
+        let mut start = limits::parse(text).ok()?;
+        renames::upgrade(&renames::table::RUN_START, &mut start);
+        serde_json::from_value(start).ok()
+    }
+}
+
 /// Short provenance records that [`store_start`] has stored recently. A short run then needs no request to read its provenance.
 pub struct RecentStarts(Mutex<LruCache<(String, u32), String>>);
 
@@ -105,7 +114,7 @@ pub async fn store_start(task_ctx: &TaskContext) -> Result<(), StoreError> {
     let run = run_ref(task_ctx);
     let (config_map, digest) = (start_config_map(&run), soak_api::records::digest(&text));
     let stored = config_map.create(task_ctx.ctx.controller.client.clone(), &config_map.manifest(text, digest)).await?;
-    let existing: RunStart = limits::parse(&stored.text).unwrap_or_default();
+    let existing = RunStart::parse(&stored.text).unwrap_or_default();
     if existing.manifest.spec_digest == task_ctx.plan.digest {
         if stored.text.len() <= RecentStarts::MAX_TEXT {
             task_ctx.ctx.recent_starts.0.lock().put((run.uid.clone(), run.attempt), stored.text);
@@ -121,10 +130,10 @@ pub async fn store_start(task_ctx: &TaskContext) -> Result<(), StoreError> {
 pub async fn load_start(task_ctx: &TaskContext) -> Option<RunStart> {
     let run = run_ref(task_ctx);
     if let Some(text) = task_ctx.ctx.recent_starts.0.lock().pop(&(run.uid.clone(), run.attempt)) {
-        return limits::parse(&text).ok();
+        return RunStart::parse(&text);
     }
     let found = start_config_map(&run).get(task_ctx.ctx.controller.client.clone()).await.ok()??;
-    limits::parse(&found.text).ok()
+    RunStart::parse(&found.text)
 }
 
 /// Returns the spec with which a run attempt has started, or `None` if no spec with this digest is stored.
@@ -138,7 +147,7 @@ pub async fn load_spec(ctx: &RunContext, run: &RunRef, digest: &str) -> Result<O
         Err(StoreError::NameConflict(_)) => None,
         found => found?,
     };
-    let start: Option<RunStart> = found.and_then(|found| limits::parse(&found.text).ok());
+    let start = found.and_then(|found| RunStart::parse(&found.text));
     let spec = start.and_then(|start| serde_json::from_value(start.manifest.spec?).ok());
     // Users can write the ConfigMap, but not the digest in the status.
     Ok(spec.filter(|spec| run::digest(spec) == digest))

@@ -140,10 +140,12 @@ async fn forward_record(
     let Some(objects) = object_store(task_ctx).await? else { return Ok(()) };
     let config_maps = &task_ctx.ctx.stores.config_maps;
     match config_maps.get(&run, part).await? {
-        Some(stored) if !stored.is_intact || stored.digest != *digest => Err(StoreError::Permanent(format!(
-            "the ConfigMap {} no longer has the record {part} that the operator stored there",
-            stored.name
-        ))),
+        Some(stored) if !stored.is_intact || !digest.is_empty() && stored.digest != *digest => {
+            Err(StoreError::Permanent(format!(
+                "the ConfigMap {} no longer has the record {part} that the operator stored there",
+                stored.name
+            )))
+        }
         Some(stored) => {
             objects.upload_record(&run, &stored).await?;
             // The ConfigMap must exist until the logs and artifacts of the record are uploaded, because only this

@@ -1,0 +1,205 @@
+//! Checks that the objects, the manifests and the command lines of format 1 work after an upgrade.
+
+use std::{fs, process::Command};
+
+use serde_json::{Value, json};
+
+use super::{
+    control_plane::{ControlPlane, free_addresses, stdout},
+    difference,
+};
+use crate::support::{plugin_path, wait_for};
+use soak_fixtures::release::Release;
+
+const API: &str = "soak.dev/v1alpha1";
+
+#[tokio::test]
+async fn objects_of_format_1_work_after_upgrade() {
+    let release = Release::format_1();
+    let cluster = ControlPlane::start(&release, &release.objects()).await;
+    let volume = cluster.directory.join("volume");
+    assert!(Command::new("cp").arg("-r").arg(release.path("volume")).arg(&volume).status().unwrap().success());
+    let nap = json!([{"name": "work", "steps": [{"name": "nap", "sleep": {"duration": "0s"}}]}]);
+    cluster.namespace.create_run("queued", json!({"mutex": {"name": "database"}, "phases": nap})).await;
+    check_finished_runs(&cluster, &release);
+
+    let [address] = free_addresses();
+    let mut operator = cluster.command(env!("CARGO_BIN_EXE_soak-operator").as_ref());
+    operator.args(["--watch-namespace", &cluster.namespace.name, "--metrics-address", &address.to_string()]);
+    let log = cluster.directory.join("operator.log");
+    operator.env("SOAK_STORE_VOLUME", &volume).stderr(fs::File::create(&log).unwrap());
+    let _operator = cluster.start_after_upgrade(operator);
+    check_injections(&cluster).await;
+    check_active_runs(&cluster).await;
+    check_rerun_and_schedule(&cluster).await;
+    check_manifests(&cluster, &release).await;
+    check_pod(&cluster).await;
+
+    let log = fs::read_to_string(log).unwrap();
+    assert!(log.contains("use `--metrics-bind-address`") && log.contains("use `SOAK_RESULTS_VOLUME_PATH`"), "{log}");
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let get =
+        async |path| client.get(format!("http://{address}/{path}")).send().await.unwrap().error_for_status().unwrap();
+    get("healthz").await;
+    let metrics = get("metrics").await.text().await.unwrap();
+    assert!(metrics.contains("\nsoak_output{"), "{metrics}");
+    let events = cluster.list("v1", "events").await;
+    assert_eq!(events.iter().find(|it| it["reason"] == "StatusUnreadable"), None);
+    let is_warning = |it: &Value| it["reason"] == "DeprecatedName" && it["involvedObject"]["name"] == "pending";
+    let warning = events.into_iter().find(is_warning).unwrap();
+    assert!(warning["message"].as_str().unwrap().contains("`labelSelector` is deprecated; use `selector"), "{warning}");
+}
+
+/// Runs the plugin with the old variable for the volume, and returns its output.
+fn plugin(cluster: &ControlPlane, line: &str) -> String {
+    let mut command = cluster.command(&plugin_path());
+    command.current_dir(&cluster.directory).env("SOAK_STORE_VOLUME", "volume");
+    let output = command.args(["-n", &cluster.namespace.name]).args(line.split(' ')).output().unwrap();
+    let messages = String::from_utf8_lossy(&output.stderr);
+    assert!(messages.lines().all(|it| !it.contains("warning") || it.contains("deprecated")), "{line}: {messages}");
+    stdout(output)
+}
+
+fn check_finished_runs(cluster: &ControlPlane, release: &Release) {
+    let report = |arguments: &str| -> Value {
+        plugin(cluster, &format!("report {arguments} --exit-code -o report"));
+        fs::read_to_string(cluster.directory.join("report/summary.json")).unwrap().parse().unwrap()
+    };
+    let (current, released) = (report("finished"), release.read("finished/report.json"));
+    let renames = [
+        ("\"passed\":", "\"succeeded\":"),
+        ("\"Passed\"", "\"CriteriaMet\""),
+        ("\"record\"", "\"Record\""),
+        ("\"words\":", "\"summary\":"),
+        ("\"damaged\":", "\"corruptRecords\":"),
+        ("\"dependences\":", "\"correlations\":"),
+        ("\"manifest\":", "\"provenance\":"),
+        ("\"targets\":", "\"clusters\":"),
+    ];
+    let mut expected: Value =
+        renames.iter().fold(released.clone(), |text, (old, new)| text.replace(old, new)).parse().unwrap();
+    // The provenance has the spec as it was written.
+    expected["provenance"]["spec"] = released.parse::<Value>().unwrap()["manifest"]["spec"].take();
+    // Format 1 has interpolated percentiles.
+    for metric in expected["metrics"].as_array_mut().unwrap() {
+        metric.as_object_mut().unwrap().retain(|name, _| !["p50", "p90", "p95", "p99"].contains(&name.as_str()));
+    }
+    assert_eq!(difference::find("report", &expected, &current), [""; 0]);
+
+    let night = report("night-2 --baseline-selector series=nights --baseline-last 1");
+    assert_eq!(json!([night["stored"], night["baseline"]["cycles"]["succeeded"]]), json!([6, 6]), "{night:#}");
+    for (line, part) in [
+        ("cycles finished", "NonZeroExit"),
+        ("get finished", "CriteriaMet"),
+        ("get", "ClusterUnreachable"),
+        ("compare night-1 night-2", "night-1"),
+        ("trend night-1 night-2 night-3 --json", "steps.settled.outputs.size"),
+        ("step finished work/probe --attempt 1 --cycle 2", "localhost/busybox:1"),
+    ] {
+        let output = plugin(cluster, line);
+        assert!(output.contains(part), "{line}: {output}");
+    }
+    let row = cluster.kubectl(&["get", "soakrun", "finished", "--no-headers"]);
+    assert_eq!(row.split_whitespace().take(5).collect::<Vec<_>>(), ["finished", "Succeeded", "3/3", "2", "1"]);
+}
+
+async fn check_injections(cluster: &ControlPlane) {
+    let finished = async |name: &str| {
+        let status = || async { Some(cluster.get(API, "failureinjections", name).await?["status"].take()) };
+        wait_for(name, || async { status().await.filter(|it| it["finishedAt"].is_string()) }).await
+    };
+    for name in ["active", "created"] {
+        assert_eq!(finished(name).await["phase"], "Recovered", "{name}");
+    }
+    assert_eq!(cluster.get("v1", "configmaps", "injection-settings").await.unwrap()["data"]["mode"], "normal");
+    assert_eq!(cluster.get("v1", "configmaps", "fault-object").await, None);
+    let preview = finished("pending").await["preview"].take();
+    assert_eq!(preview.as_array().unwrap().iter().map(|it| &it["name"]).collect::<Vec<_>>(), ["canary"]);
+}
+
+async fn check_active_runs(cluster: &ControlPlane) {
+    let mut statuses = Vec::new();
+    for (name, cycles) in [("active", 3), ("resting", 2), ("queued", 1)] {
+        let status = json!(cluster.namespace.wait_until_finished(name).await.status);
+        let result = json!([status["phase"], status["attempt"], status["cycles"]["succeeded"]]);
+        assert_eq!(result, json!(["Succeeded", 1, cycles]), "{name}: {status:#}");
+        statuses.push(status);
+    }
+    let time = |it: &Value| it.as_str().unwrap().parse::<chrono::DateTime<chrono::Utc>>().unwrap();
+    assert!(time(&statuses[2]["startedAt"]) >= time(&statuses[0]["finishedAt"]), "both runs have held the mutex");
+    let data = async |name| Some(cluster.get("v1", "configmaps", name).await?["data"].take());
+    assert_eq!(data("active-result").await, Some(json!({"result": "3 cycles, then west, true"})));
+    assert_eq!(data("active-settings").await, Some(json!({"mode": "normal"})));
+    assert_eq!(data("active-marker").await, None);
+    let leases = || cluster.list("coordination.k8s.io/v1", "leases");
+    wait_for("the release of the mutex", || async { leases().await.is_empty().then_some(()) }).await;
+    assert!(plugin(cluster, "cycles active").lines().count() > 3, "a cycle is missing");
+
+    assert_eq!(json!(cluster.namespace.wait_until_finished("remote").await.status)["phase"], "Failed");
+    assert_eq!(data("meant-for-staging").await, None);
+}
+
+async fn check_rerun_and_schedule(cluster: &ControlPlane) {
+    cluster.namespace.patch_run("night-2", json!({"rerun": "third"})).await;
+    cluster.namespace.wait_until("night-2", "attempt 2", |run| json!(run.status)["attempt"] == 2).await;
+    plugin(cluster, "trigger yearly --name night-4");
+    for (name, attempt) in [("night-2", 2), ("night-4", 1)] {
+        let run = cluster.namespace.wait_until_finished(name).await;
+        assert_eq!(json!(run.status)["phase"], "Succeeded", "{:#}", json!(run.status));
+        // Only the template names the store.
+        let summary =
+            format!("volume/results/naps/format-1/{name}/{}/a{attempt}/summary.json", run.metadata.uid.unwrap());
+        assert!(cluster.directory.join(&summary).exists(), "{summary}");
+    }
+    wait_for("the last run of the schedule", || async {
+        let schedule = cluster.get(API, "soakschedules", "yearly").await?;
+        (schedule["status"]["lastRun"]["name"] == "night-4" && schedule["status"]["activeCount"] == 0).then_some(())
+    })
+    .await;
+}
+
+async fn check_manifests(cluster: &ControlPlane, release: &Release) {
+    cluster.kubectl(&[
+        "apply",
+        "--dry-run=server",
+        "--validate=strict",
+        "-f",
+        release.path("manifests").to_str().unwrap(),
+    ]);
+    let mut objects = Vec::new();
+    for file in fs::read_dir(release.path("examples")).unwrap() {
+        let text = fs::read_to_string(file.unwrap().path()).unwrap();
+        let documents = serde_yaml_ng::Deserializer::from_str(&text);
+        objects.extend(documents.map(|it| <Value as serde::Deserialize>::deserialize(it).unwrap()));
+    }
+    objects.retain(|it| it["apiVersion"] == API);
+    assert!(objects.len() >= 18, "{}", objects.len());
+    for object in &mut objects {
+        object["metadata"] = json!({"generateName": "example-"});
+    }
+    let file = cluster.directory.join("examples.json");
+    fs::write(&file, json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string()).unwrap();
+    cluster.kubectl(&["create", "--dry-run=server", "--validate=strict", "-f", file.to_str().unwrap()]);
+
+    // Old names have the limits of the new ones.
+    let phases = json!([{"name": "p", "steps": [{"name": "s", "wait": {"until": "true"}}]}]);
+    for (field, value, problem) in
+        [("exclusive", json!({"key": "../a"}), "spec.exclusive.key"), ("phases", phases, "objectRef")]
+    {
+        let run = json!({"metadata": {"name": "invalid"}, "apiVersion": API, "kind": "SoakRun",
+            "spec": {"serviceAccountName": "soak", "templateRef": {"name": "nap"}, field: value}});
+        let url = format!("{}?dryRun=All", cluster.namespace.runs().resource_url());
+        let request = http::Request::post(url).body(run.to_string().into_bytes()).unwrap();
+        let error = cluster.namespace.client.request::<Value>(request).await.unwrap_err().to_string();
+        assert!(error.contains(problem), "{error}");
+    }
+}
+
+/// The cluster has no node, so the pod only shows its variables.
+async fn check_pod(cluster: &ControlPlane) {
+    let step = json!({"name": "pod", "pod": {"image": "localhost/busybox:1"}});
+    cluster.namespace.create_run("pod", json!({"phases": [{"name": "work", "steps": [step]}]})).await;
+    let pod = wait_for("the pod", || async { cluster.list("v1", "pods").await.pop() }).await;
+    let variables = pod["spec"]["containers"][0]["env"].as_array().unwrap();
+    assert!(variables.contains(&json!({"name": "SOAK_ATTEMPT", "value": "1"})), "{variables:?}");
+}
