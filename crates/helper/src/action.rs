@@ -1,14 +1,15 @@
 //! Actions of the node helper: how to inject, check and revert each of them.
 
-use std::{io, path::Path};
+use std::{io, net::IpAddr, path::Path};
 
 use clap::{Subcommand, ValueEnum};
 use rustix::process::Signal;
 
 use super::{
+    dns, effect,
     network::{open_pod_network, run_in_network},
-    partition,
-    prefix::{Prefix, RouteAction, routes},
+    partition::{self, Blockade},
+    prefix::{Prefix, routes},
     process_scope::{ProcessScope, list_processes, process_state, strip_runtime},
     resolv, signals,
 };
@@ -38,7 +39,7 @@ pub enum HelperAction {
     },
     /// Block the traffic of the pod to its DNS servers.
     Dns {
-        /// DNS server to block. Defaults to the servers in the container's `/etc/resolv.conf`.
+        /// DNS server to block. Defaults to port 53 of all addresses.
         #[arg(long = "server")]
         servers: Vec<Prefix>,
     },
@@ -119,12 +120,46 @@ impl NodeTask<'_> {
                 let Some(network) = open_pod_network(self.proc, self.pod)? else {
                     return Ok(ActionState::TargetMissing);
                 };
-                let Some(routes_to_create) = self.planned_routes()? else { return Ok(ActionState::TargetMissing) };
-                let (count, table) = (routes_to_create.len(), partition::table_id(self.key));
-                run_in_network(network, async move || partition::create(table, routes_to_create).await)?;
+                let (blockade, table) = (self.blockade(), partition::table_id(self.key));
+                let count = blockade.routes.len();
+                let ranges =
+                    if let HelperAction::Cut { addresses, .. } = self.action { addresses.clone() } else { Vec::new() };
+                let dns_server = self.dns_servers().unwrap_or_default().first().copied().filter(|_| !ranges.is_empty());
+                run_in_network(network, async move || {
+                    if let Some(server) = dns_server {
+                        effect::check_services_are_routed(&ranges, server).await?;
+                    }
+                    partition::create(table, &blockade).await?;
+                    if partition::read_state(table).await?.contains_all(&blockade) {
+                        return Ok(());
+                    }
+                    Err(io::Error::other(
+                        "the kernel did not store the routing rules; the node needs Linux 4.17 or later",
+                    ))
+                })?;
                 Ok(ActionState::Done(format!("routes: {count}")))
             }
         }
+    }
+
+    /// Checks from the network of the pod that the injected fault has an effect. Other faults check their effect when they are injected.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error with the cause if traffic still flows.
+    pub(super) fn verify(&self) -> io::Result<()> {
+        let servers = match self.action {
+            HelperAction::Pause | HelperAction::Signal { .. } => return Ok(()),
+            HelperAction::Cut { .. } => None,
+            HelperAction::Dns { .. } => Some(self.dns_servers()?),
+        };
+        let network =
+            open_pod_network(self.proc, self.pod)?.ok_or_else(|| io::Error::other("the pod has no processes"))?;
+        let blockade = self.blockade();
+        run_in_network(network, async move || match servers {
+            Some(servers) => effect::check_lookups_fail(&servers).await,
+            None => effect::check_addresses_are_silent(&blockade).await,
+        })
     }
 
     /// Returns whether the fault is active.
@@ -138,12 +173,8 @@ impl NodeTask<'_> {
             HelperAction::Cut { .. } | HelperAction::Dns { .. } => {
                 let Some(network) = open_pod_network(self.proc, self.pod)? else { return Ok(false) };
                 // The routes belong to the pod, so they remain after a restart of the container.
-                let planned = self.planned_routes()?;
-                let table = partition::table_id(self.key);
-                run_in_network(network, async move || {
-                    let state = partition::read_state(table).await?;
-                    Ok(planned.map_or(!state.is_empty(), |routes| state.contains_all(&routes)))
-                })
+                let (blockade, table) = (self.blockade(), partition::table_id(self.key));
+                run_in_network(network, async move || Ok(partition::read_state(table).await?.contains_all(&blockade)))
             }
         }
     }
@@ -192,16 +223,26 @@ impl NodeTask<'_> {
         *self.action == HelperAction::Pause && process_state(self.proc, pid).is_some_and(|it| !signals::is_stopped(it))
     }
 
-    /// Returns the routes of the fault, or `None` if the DNS servers are unknown because the container has no process.
-    fn planned_routes(&self) -> io::Result<Option<std::collections::BTreeSet<(Prefix, RouteAction)>>> {
-        Ok(Some(match self.action {
-            HelperAction::Cut { addresses, all, except } => routes(addresses, *all, except),
-            HelperAction::Dns { servers } if servers.is_empty() => {
-                let Some(pid) = list_processes(self.proc, self.container())?.first().copied() else { return Ok(None) };
-                routes(&resolv::read_servers(self.proc, pid)?, false, &[])
-            }
-            HelperAction::Dns { servers } => routes(servers, false, &[]),
-            HelperAction::Pause | HelperAction::Signal { .. } => std::collections::BTreeSet::new(),
-        }))
+    /// Returns the traffic that the fault blocks.
+    fn blockade(&self) -> Blockade {
+        let (routes, port) = match self.action {
+            HelperAction::Cut { addresses, all, except } => (routes(addresses, *all, except), None),
+            // A network plugin can replace the address of the server before the packet is routed.
+            HelperAction::Dns { servers } if servers.is_empty() => (routes(&[], true, &[]), Some(dns::PORT)),
+            HelperAction::Dns { servers } => (routes(servers, false, &[]), None),
+            HelperAction::Pause | HelperAction::Signal { .. } => (routes(&[], false, &[]), None),
+        };
+        Blockade { routes, port }
+    }
+
+    /// Returns the DNS servers that the fault names, or else those of the container.
+    fn dns_servers(&self) -> io::Result<Vec<IpAddr>> {
+        if let HelperAction::Dns { servers } = self.action
+            && !servers.is_empty()
+        {
+            return Ok(servers.iter().filter_map(|server| server.first_host()).collect());
+        }
+        let pid = list_processes(self.proc, self.container())?.first().copied();
+        resolv::read_servers(self.proc, pid.ok_or_else(|| io::Error::other("the container has no processes"))?)
     }
 }

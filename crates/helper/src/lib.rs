@@ -9,6 +9,8 @@
 
 mod action;
 pub mod artifacts;
+mod dns;
+mod effect;
 mod lifecycle;
 mod network;
 mod partition;

@@ -1,7 +1,7 @@
 //! Lifecycle of a node helper: inject the fault, keep it for its duration, revert it and confirm the result.
 
 use std::{
-    io,
+    fs, io,
     path::Path,
     time::{Duration, Instant},
 };
@@ -23,6 +23,8 @@ const POLLS_PER_CHECK: u32 = 5;
 const CONFIRMATION_TIME: Duration = Duration::from_secs(2);
 /// Maximum time to revert the fault of another helper.
 const REVERT_TIMEOUT: Duration = Duration::from_secs(10);
+/// File that tells the readiness probe that the fault has an effect. The pod has no other writable directory.
+const VERIFIED_FILE: &str = "/dev/shm/verified";
 
 fn print_json(value: &serde_json::Value) {
     println!("{value}");
@@ -33,6 +35,7 @@ pub(super) async fn run(helper: &NodeHelper) -> ExitStatus {
     let task = NodeTask { proc: Path::new("/proc"), pod, container, key, action };
     match mode {
         HelperMode::Make => inject(helper, &task).await,
+        HelperMode::Check if !Path::new(VERIFIED_FILE).exists() => ExitStatus::Failure,
         HelperMode::Check => match task.is_active() {
             Ok(true) => ExitStatus::Success,
             Ok(false) => ExitStatus::Failure,
@@ -55,15 +58,22 @@ async fn inject(helper: &NodeHelper, task: &NodeTask<'_>) -> ExitStatus {
     if [helper.not_after, helper.until].into_iter().flatten().any(|deadline| Utc::now() >= deadline) {
         return not_started("the time to inject the fault has passed");
     }
-    match task.inject() {
+    let mut result = task.inject();
+    let started = Instant::now();
+    if matches!(result, Ok(ActionState::Done(_))) && !task.is_one_shot() {
+        result = task.verify().and_then(|()| fs::write(VERIFIED_FILE, "")).and(result);
+    }
+    match result {
         Ok(ActionState::TargetMissing) => {
             print_json(&json!({"injected": false, "message": "the target has no processes"}));
             return ExitStatus::TargetMissing;
         }
         Ok(ActionState::Done(message)) => print_json(&json!({"injected": true, "message": message})),
         Err(error) => {
+            let status = revert(task, Some(REVERT_TIMEOUT)).await;
+            // The message of the injection quotes the end of the log.
             eprintln!("{error}");
-            return match revert(task, Some(REVERT_TIMEOUT)).await {
+            return match status {
                 ExitStatus::Success => ExitStatus::NotStarted,
                 status => status,
             };
@@ -72,7 +82,7 @@ async fn inject(helper: &NodeHelper, task: &NodeTask<'_>) -> ExitStatus {
     if task.is_one_shot() {
         return ExitStatus::Success;
     }
-    let (status, reason) = wait_for_end(helper, task, &mut term, &mut int).await;
+    let (status, reason) = wait_for_end(helper, task, started, &mut term, &mut int).await;
     print_json(&json!({"ending": reason}));
     match revert(task, None).await {
         ExitStatus::Success => status,
@@ -91,10 +101,10 @@ fn not_started(message: &str) -> ExitStatus {
 async fn wait_for_end(
     helper: &NodeHelper,
     task: &NodeTask<'_>,
+    started: Instant,
     term: &mut Signal,
     int: &mut Signal,
 ) -> (ExitStatus, &'static str) {
-    let started = Instant::now();
     let mut affected = task.processes().unwrap_or_default();
     affected.retain(|pid| !task.escapes_pause(*pid));
     let mut missing_since = None;

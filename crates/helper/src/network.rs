@@ -57,7 +57,7 @@ mod tests {
 
     /// The text of the link differs from that of the node's network, as after a change between a check and the use of the path.
     #[test]
-    fn network_of_node_is_never_opened() {
+    fn network_of_node_is_skipped_and_never_opened() {
         let proc = std::env::temp_dir().join(format!("soak-network-{}", std::process::id()));
         let process = proc.join("7");
         fs::create_dir_all(process.join("ns")).unwrap();
@@ -69,6 +69,15 @@ mod tests {
         symlink("/proc/self/ns/net", process.join("ns/net")).unwrap();
         let error = open_pod_network(&proc, "victim").unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::Unsupported);
+
+        // On OpenShift, the first process in the cgroup of a pod is the monitor of CRI-O.
+        let application = proc.join("8");
+        fs::create_dir_all(application.join("ns")).unwrap();
+        fs::write(process.join("cgroup"), "0::/kubepods.slice/kubepods-podvictim.slice/crio-conmon-a.scope\n").unwrap();
+        fs::write(application.join("cgroup"), "0::/kubepods.slice/kubepods-podvictim.slice/crio-a.scope\n").unwrap();
+        fs::write(application.join("ns/net"), "network of the pod").unwrap();
+        let network = open_pod_network(&proc, "victim").unwrap().unwrap();
+        assert_eq!(io::read_to_string(network).unwrap(), "network of the pod");
         fs::remove_dir_all(&proc).unwrap();
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! The blocked addresses have routes in a separate routing table, which takes precedence over the pod's own routes, even if those are more
 //! specific. These routes send packets to the loopback device, which drops them silently, as a broken link does. A blackhole route would
-//! return an error to the sender.
+//! return an error to the sender. The rule that selects the table can be limited to one port.
 
 use std::{collections::BTreeSet, io, net::IpAddr};
 
@@ -12,7 +12,7 @@ use rtnetlink::{
     packet_route::{
         AddressFamily,
         route::{RouteAddress, RouteAttribute, RouteMessage, RouteProtocol, RouteScope, RouteType},
-        rule::{RuleAction, RuleAttribute, RuleMessage},
+        rule::{RuleAction, RuleAttribute, RuleMessage, RulePortRange},
     },
 };
 
@@ -32,6 +32,26 @@ pub(super) fn table_id(key: &str) -> u32 {
     0x50a0_0000 | ((hash ^ (hash >> 20)) & 0x000f_ffff)
 }
 
+/// Traffic that a helper blocks.
+#[derive(Clone, Debug)]
+pub(super) struct Blockade {
+    pub(super) routes: BTreeSet<(Prefix, RouteAction)>,
+    /// Destination port to which the routes apply. Unset for all traffic.
+    pub(super) port: Option<u16>,
+}
+
+impl Blockade {
+    /// Returns whether the most specific route to an address blocks it.
+    pub(super) fn blocks(&self, address: IpAddr) -> bool {
+        let route = self.routes.iter().filter(|(it, _)| it.contains(address)).max_by_key(|(it, _)| it.length);
+        route.is_some_and(|(_, action)| *action == RouteAction::Blocked)
+    }
+
+    fn port_attribute(&self) -> Option<RuleAttribute> {
+        self.port.map(|port| RuleAttribute::DestinationPortRange(RulePortRange { start: port, end: port }))
+    }
+}
+
 /// Rules and routes of one helper in the network of this thread.
 #[derive(Debug, Default)]
 pub(super) struct RoutingState {
@@ -45,11 +65,15 @@ impl RoutingState {
     }
 
     /// Returns whether all these routes exist and are in effect.
-    pub(super) fn contains_all(&self, expected: &BTreeSet<(Prefix, RouteAction)>) -> bool {
+    pub(super) fn contains_all(&self, expected: &Blockade) -> bool {
+        // Linux before 4.17 ignores the port.
+        let has_port =
+            |rule: &RuleMessage| expected.port_attribute().is_none_or(|port| rule.attributes.contains(&port));
         let existing: BTreeSet<(Prefix, RouteAction)> = self.routes.iter().filter_map(parse_route).collect();
-        expected.iter().all(|(prefix, action)| {
+        expected.routes.iter().all(|(prefix, action)| {
             let v6 = prefix.address.is_ipv6();
-            let has_rule = self.rules.iter().any(|rule| (rule.header.family == AddressFamily::Inet6) == v6);
+            let has_rule =
+                self.rules.iter().any(|rule| (rule.header.family == AddressFamily::Inet6) == v6 && has_port(rule));
             // A network without IPv6 has no IPv6 traffic to block.
             (has_rule && existing.contains(&(*prefix, *action))) || (v6 && !self.has_v6())
         })
@@ -102,24 +126,35 @@ async fn read_state_with(handle: &Handle, table: u32) -> io::Result<RoutingState
     Ok(state)
 }
 
+/// Returns the IPv4 gateways of the network of this thread.
+pub(super) async fn gateways() -> io::Result<Vec<IpAddr>> {
+    let routes = connect()?.route().get(RouteMessageBuilder::<std::net::Ipv4Addr>::new().build()).execute();
+    let routes: Vec<RouteMessage> = routes.try_collect().await.map_err(io_error("failed to read routes"))?;
+    let gateway = |attribute: &RouteAttribute| match attribute {
+        RouteAttribute::Gateway(RouteAddress::Inet(address)) => Some(IpAddr::V4(*address)),
+        _ => None,
+    };
+    Ok(routes.iter().flat_map(|route| &route.attributes).filter_map(gateway).collect())
+}
+
 /// Creates the routes, and then the rule that puts all of them into effect.
 ///
 /// # Errors
 ///
 /// Returns an error if a request fails. Some routes may exist then.
-pub(super) async fn create(table: u32, routes: BTreeSet<(Prefix, RouteAction)>) -> io::Result<()> {
+pub(super) async fn create(table: u32, blockade: &Blockade) -> io::Result<()> {
     let handle = connect()?;
     let state = read_state_with(&handle, table).await?;
     for v6 in [false, true] {
         let family_routes: Vec<&(Prefix, RouteAction)> =
-            routes.iter().filter(|(it, _)| it.address.is_ipv6() == v6).collect();
+            blockade.routes.iter().filter(|(it, _)| it.address.is_ipv6() == v6).collect();
         if family_routes.iter().all(|(_, action)| *action == RouteAction::Unchanged) {
             continue;
         }
         // If all addresses are blocked, the network may have no IPv6.
         let optional =
             v6 && family_routes.iter().all(|(it, action)| it.length == 0 || *action == RouteAction::Unchanged);
-        match create_family(&handle, table, &state, v6, &family_routes).await {
+        match create_family(&handle, table, &state, v6, &family_routes, blockade.port_attribute()).await {
             Err(error) if optional && is_unsupported(&error) => {}
             Err(error) => return Err(io_error("failed to create a route")(error)),
             Ok(()) => {}
@@ -140,6 +175,7 @@ async fn create_family(
     state: &RoutingState,
     v6: bool,
     routes: &[&(Prefix, RouteAction)],
+    port: Option<RuleAttribute>,
 ) -> Result<(), rtnetlink::Error> {
     for (prefix, action) in routes {
         handle.route().add(route(table, *prefix, *action)).replace().execute().await?;
@@ -152,6 +188,7 @@ async fn create_family(
     let message = request.message_mut();
     message.header.family = family;
     message.attributes.push(RuleAttribute::Protocol(RouteProtocol::Other(PROTOCOL)));
+    message.attributes.extend(port);
     request.execute().await
 }
 

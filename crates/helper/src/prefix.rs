@@ -20,6 +20,15 @@ impl Prefix {
             if v6 { IpAddr::V6(std::net::Ipv6Addr::UNSPECIFIED) } else { IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED) };
         Self { address, length: 0 }
     }
+
+    pub(super) fn contains(self, address: IpAddr) -> bool {
+        IpNet::new(self.address, self.length).is_ok_and(|range| range.contains(&address))
+    }
+
+    /// Returns the first address of the range that a host can have.
+    pub(super) fn first_host(self) -> Option<IpAddr> {
+        IpNet::new(self.address, self.length).ok()?.hosts().next()
+    }
 }
 
 impl FromStr for Prefix {

@@ -10,8 +10,6 @@ use std::{
 
 use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 
-use super::prefix::Prefix;
-
 /// Maximum number of bytes that are read from a container's `/etc/resolv.conf`.
 const MAX_BYTES: u64 = 65_536;
 
@@ -54,12 +52,9 @@ fn read_file(root: &Path, path: &str) -> io::Result<String> {
 /// # Errors
 ///
 /// Returns an error if the `/etc/resolv.conf` of the process can't be read or contains no server.
-pub(super) fn read_servers(proc: &Path, pid: u32) -> io::Result<Vec<Prefix>> {
+pub(super) fn read_servers(proc: &Path, pid: u32) -> io::Result<Vec<IpAddr>> {
     let text = read_file(&proc.join(pid.to_string()).join("root"), "etc/resolv.conf")?;
-    let servers: Vec<Prefix> = parse_servers(&text)
-        .into_iter()
-        .map(|address| Prefix { address, length: if address.is_ipv4() { 32 } else { 128 } })
-        .collect();
+    let servers = parse_servers(&text);
     if servers.is_empty() {
         return Err(io::Error::other(
             "the /etc/resolv.conf of the container contains no server; set the servers in the fault",
@@ -104,7 +99,7 @@ mod tests {
 
         symlink("/etc/inside", &file).unwrap();
         fs::write(node.join("7/root/etc/inside"), "nameserver 192.0.2.2\n").unwrap();
-        assert_eq!(read_servers(&node, 7).unwrap()[0].to_string(), "192.0.2.2/32", "links within the container work");
+        assert_eq!(read_servers(&node, 7).unwrap()[0].to_string(), "192.0.2.2", "links within the container work");
         fs::remove_file(&file).unwrap();
 
         mkfifoat(CWD, &file, Mode::RWXU).unwrap();

@@ -24,7 +24,7 @@ fn target(name: &str) -> Value {
 }
 
 /// Returns the processes of a pod on this machine. Their control group contains the pod's UID.
-fn processes(uid: &str) -> Vec<u32> {
+pub fn processes(uid: &str) -> Vec<u32> {
     let names = fs::read_dir("/proc").unwrap().filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
     let belongs_to_pod =
         |pid: &u32| fs::read_to_string(format!("/proc/{pid}/cgroup")).is_ok_and(|text| text.contains(uid));
@@ -90,7 +90,7 @@ async fn killed_process_is_restarted_by_kubelet() {
 }
 
 /// Returns a script that sends requests and prints whether it gets responses. `wget -T` crashes in Debian's static busybox.
-fn request_script(address: &str) -> String {
+pub fn request_script(address: &str) -> String {
     format!(
         "while true; do if echo GET / | timeout 2 nc -w 1 {address} 8080 2>/dev/null | grep -q HTTP; then echo yes; else echo no; fi; sleep 0.2; done"
     )
@@ -126,7 +126,7 @@ async fn partitioned_pod_reaches_all_pods_except_peers() {
 }
 
 /// Checks that the client gets responses except while the fault is active.
-async fn check_client_is_cut_off(fixture: &Fixture, name: &str, fault: Value) {
+pub async fn check_client_is_cut_off(fixture: &Fixture, name: &str, fault: Value) {
     fixture.wait_for_output("client", "yes").await;
     fixture.inject(name, fault).await;
     fixture.wait_until_injected(name).await;
@@ -143,15 +143,6 @@ async fn isolated_pod_reaches_no_other_pod() {
     fixture.create_script_pod("client", &request_script(&address(&peer))).await;
     check_client_is_cut_off(&fixture, "isolate", json!({"target": target("client"), "network": {}, "duration": "10m"}))
         .await;
-    fixture.delete().await;
-}
-
-#[tokio::test]
-async fn dns_lookups_fail_until_fault_is_reverted() {
-    let fixture = Fixture::create().await;
-    let script = "while true; do if timeout 2 nslookup kubernetes.default.svc.cluster.local >/dev/null 2>&1; then echo yes; else echo no; fi; sleep 0.2; done";
-    fixture.create_script_pod("client", script).await;
-    check_client_is_cut_off(&fixture, "dns", json!({"target": target("client"), "dns": {}, "duration": "10m"})).await;
     fixture.delete().await;
 }
 
@@ -204,6 +195,8 @@ async fn network_policy_fault_is_reverted_and_reported_as_unverified() {
     let injected = condition::find(&injection.status.as_ref().unwrap().conditions, "Injected").unwrap();
     assert_eq!(injected.reason, "EffectUnverified");
     assert!(injected.message.contains("no known network plugin is installed"), "{}", injected.message);
+    let message = &injection.status.as_ref().unwrap().message;
+    assert!(message.contains("may leave open connections alone"), "{message}");
     let policies: Api<k8s_openapi::api::networking::v1::NetworkPolicy> =
         Api::namespaced(fixture.team.client.clone(), &fixture.team.name);
     let policy = policies.list(&ListParams::default()).await.unwrap().items.remove(0).spec.unwrap();

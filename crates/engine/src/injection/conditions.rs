@@ -13,6 +13,9 @@ use soak_api::{
     },
 };
 
+/// Each network plugin decides whether a new policy cuts existing connections.
+const OPEN_CONNECTIONS: &str = "; a NetworkPolicy may leave open connections alone, so use mode: Node to cut them";
+
 /// Updates the conditions and the observed generation. Sets the reason and the message of phases that have a default.
 pub(super) fn update(machine: &mut InjectionMachine<'_>) {
     use ConditionStatus::{False, True, Unknown};
@@ -31,6 +34,8 @@ pub(super) fn update(machine: &mut InjectionMachine<'_>) {
                 .deadline
                 .map_or_else(String::new, |at| format!("The fault is active until {}", format_time(at)));
             let message = unverified.iter().fold(message, |message, cause| format!("{message}; {cause}"));
+            let message =
+                if machine.status.journal.iter().any(is_network_policy) { message + OPEN_CONNECTIONS } else { message };
             machine.set_message(Reason::Injected, &message);
         }
         InjectionPhase::Reverting => machine.set_message(Reason::Reverting, &latest_message(&machine.status)),
@@ -82,6 +87,10 @@ pub(super) fn update(machine: &mut InjectionMachine<'_>) {
 fn unverified_effect(entry: &JournalEntry) -> Option<&str> {
     let RevertAction::Created(created) = &entry.revert else { return None };
     created.manifest["metadata"]["annotations"][label::UNVERIFIED].as_str().filter(|cause| !cause.is_empty())
+}
+
+fn is_network_policy(entry: &JournalEntry) -> bool {
+    matches!(&entry.revert, RevertAction::Created(created) if created.manifest["metadata"]["annotations"][label::UNVERIFIED].is_string())
 }
 
 /// Formats a time for users.

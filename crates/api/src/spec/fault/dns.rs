@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{FaultLifetime, FaultSpec};
 
-/// Fault that lets the DNS lookups of pods time out. Existing connections continue to work. A helper pod on the node blocks the name
-/// servers in the pod's `/etc/resolv.conf`.
+/// Fault that lets the DNS lookups of pods time out. Existing connections continue to work. A helper pod on the node blocks port 53,
+/// and verifies that the name servers no longer answer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DnsFault {
