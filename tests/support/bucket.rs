@@ -8,6 +8,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional},
@@ -39,6 +40,8 @@ pub enum Fault {
     Slow,
     /// The proxy responds to writes with `507 Insufficient Storage`.
     Full,
+    /// The proxy responds to conditional writes with `501 Not Implemented`.
+    Unconditional,
 }
 
 /// The server, its directory and the proxy. Dropping it stops the server and deletes the directory.
@@ -66,6 +69,23 @@ impl Bucket {
         this
     }
 
+    /// Restarts the server with a certificate from a private authority, and returns the certificate of the authority.
+    pub async fn use_tls(&mut self) -> String {
+        let mut authority = CertificateParams::default();
+        authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        authority.distinguished_name.push(DnType::CommonName, "private authority");
+        let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate().unwrap()).unwrap();
+        let key = KeyPair::generate().unwrap();
+        let certificate =
+            CertificateParams::new(["127.0.0.1".to_owned()]).unwrap().signed_by(&key, &authority).unwrap();
+        fs::write(self.directory.join("tls.crt"), certificate.pem()).unwrap();
+        fs::write(self.directory.join("tls.key"), key.serialize_pem()).unwrap();
+        self.kill();
+        self.start_server().await;
+        self.endpoint = self.endpoint.replace("http:", "https:");
+        authority.pem()
+    }
+
     /// Starts the server, for example after [`kill`](Self::kill).
     pub async fn start_server(&self) {
         let program = env::var_os("SOAK_TEST_VERSITYGW").expect(
@@ -73,6 +93,15 @@ impl Bucket {
         );
         let child = Command::new(program)
             .args(["--port", &format!("127.0.0.1:{}", self.port), "--access", KEY, "--secret", SECRET, "--quiet"])
+            .args(
+                self.directory
+                    .join("tls.crt")
+                    .exists()
+                    .then_some(["--cert=tls.crt", "--key=tls.key"])
+                    .into_iter()
+                    .flatten(),
+            )
+            .current_dir(&self.directory)
             .arg("posix")
             .arg("--sidecar")
             .arg(self.directory.join("side"))
@@ -198,9 +227,13 @@ async fn forward(mut client: TcpStream, port: u16, fault: Fault) -> std::io::Res
             read_request(&mut client, 100).await?;
             return respond(&mut client, "503 Slow Down", "SlowDown").await;
         }
-        Fault::Full => {
+        Fault::Full | Fault::Unconditional => {
             let request = read_request(&mut client, 100).await?;
-            if request.starts_with(b"PUT ") {
+            let is_conditional = String::from_utf8_lossy(&request).contains("\r\nif-none-match:");
+            if fault == Fault::Unconditional && is_conditional {
+                return respond(&mut client, "501 Not Implemented", "NotImplemented").await;
+            }
+            if fault == Fault::Full && request.starts_with(b"PUT ") {
                 return respond(&mut client, "507 Insufficient Storage", "XMinioStorageFull").await;
             }
             let mut server = TcpStream::connect(("127.0.0.1", port)).await?;

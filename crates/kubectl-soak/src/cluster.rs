@@ -64,6 +64,13 @@ pub enum ClusterError {
         "the records are in {0} on the operator's volume; mount the volume on this machine and set SOAK_RESULTS_VOLUME_PATH to its directory"
     )]
     NoVolume(String),
+    /// Failed access to an object store with the credentials of the environment.
+    #[error("{error}; the plugin doesn't read the login of a cloud's own tool: {remedy}")]
+    Login {
+        error: StoreError,
+        /// Way to pass a login to the plugin.
+        remedy: &'static str,
+    },
     /// Failed access to the records.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -208,7 +215,7 @@ impl Cluster {
         let run_ref = RunRef { attempt: 0, ..self.run_ref(&run) };
         let mut records = ConfigMapStore::new(self.client.clone()).read(&run_ref).await?;
         if let Some(spec) = &run.spec.results.object_store {
-            let stored = self.object_store(spec).await?.read(&run_ref).await?;
+            let stored = self.read_store(spec, async |store| store.read(&run_ref).await).await?;
             records = merge_records(run.status.as_ref(), records, stored);
         }
         Ok((run, run_ref, records))
@@ -218,7 +225,8 @@ impl Cluster {
     pub async fn read_section(&self, run: &SoakRun, part: RecordPart) -> Result<Option<CycleRecord>, ClusterError> {
         let run_ref = self.run_ref(run);
         if let Some(spec) = &self.resolve_run(run.clone()).await?.spec.results.object_store
-            && let Some(record) = self.object_store(spec).await?.section_record(&run_ref, part).await?
+            && let Some(record) =
+                self.read_store(spec, async |store| store.section_record(&run_ref, part).await).await?
         {
             return Ok(Some(record));
         }
@@ -230,7 +238,7 @@ impl Cluster {
     pub async fn read_artifact(&self, run: &RunRef, path: &str, limit: u64) -> Result<Option<Vec<u8>>, ClusterError> {
         let resolved = self.resolve_run(self.get_run(&run.name).await?).await?;
         let Some(spec) = &resolved.spec.results.object_store else { return Ok(None) };
-        Ok(self.object_store(spec).await?.read_artifact(run, path, limit).await?.map(Vec::from))
+        Ok(self.read_store(spec, async |store| store.read_artifact(run, path, limit).await).await?.map(Vec::from))
     }
 
     /// Returns the reference to the latest attempt of a run.
@@ -258,9 +266,13 @@ impl Cluster {
         Ok(run)
     }
 
-    /// Returns the object store of a run, with the credentials of its Secret. If the user may not read the Secret, the credentials
+    /// Reads from the object store of a run, with the credentials of its Secret. If the user may not read the Secret, the credentials
     /// come from the environment.
-    async fn object_store(&self, spec: &ObjectStore) -> Result<ObjectStoreClient, ClusterError> {
+    async fn read_store<T>(
+        &self,
+        spec: &ObjectStore,
+        read: impl AsyncFnOnce(ObjectStoreClient) -> Result<T, StoreError>,
+    ) -> Result<T, ClusterError> {
         let mut secret = None;
         if let Some(name) = &spec.secret_name {
             // Other names would let the author of the run choose a URL that is requested with the permissions of the user.
@@ -300,7 +312,23 @@ impl Cluster {
             // The author of the run must not choose the server that receives the credentials of the user.
             (spec.endpoint, spec.region) = (None, None);
         }
-        Ok(soak_store::connect(&spec, secret.as_ref(), &settings)?)
+        let result = async { read(soak_store::connect(&spec, secret.as_ref(), &settings)?).await }.await;
+        result.map_err(|error| match login_remedy(&spec.url).filter(|_| secret.is_none()) {
+            Some(remedy) => ClusterError::Login { error, remedy },
+            None => error.into(),
+        })
+    }
+}
+
+/// Returns how users pass their login to the plugin for the cloud of an object store.
+fn login_remedy(url: &str) -> Option<&'static str> {
+    match url.split_once("://")?.0 {
+        "s3" => Some("run `eval \"$(aws configure export-credentials --format env)\"`"),
+        "az" => Some("after `az login`, set AZURE_USE_AZURE_CLI=true"),
+        "gs" => Some(
+            "run `gcloud auth application-default login`, or set GOOGLE_APPLICATION_CREDENTIALS to the key of a service account",
+        ),
+        _ => None,
     }
 }
 
@@ -400,8 +428,8 @@ mod tests {
         });
         let cluster = Cluster::new(Client::new(service, "team"), "team");
         let spec = json!({"url": "s3://soak", "endpoint": "http://169.254.169.254", "secretName": "s"});
-        let store = cluster.object_store(&serde_json::from_value(spec).unwrap()).await.unwrap();
-        let error = store.read(&RunRef::default()).await.unwrap_err().to_string();
+        let read = async |store: ObjectStoreClient| store.read(&RunRef::default()).await;
+        let error = cluster.read_store(&serde_json::from_value(spec).unwrap(), read).await.unwrap_err().to_string();
         assert!(error.contains("denied network"), "{error}");
     }
 

@@ -1,6 +1,7 @@
 //! Results in an object store: a real S3 server with typical faults, and crashes of the operator.
 
 mod artifacts;
+mod providers;
 mod records;
 
 use serde_json::{Value, json};
