@@ -55,6 +55,20 @@ async fn send(
     }
 }
 
+/// Enables or disables a proxy. Current servers deprecate `POST`, but old ones don't know `PATCH`.
+async fn set_enabled(
+    ctx: &FaultContext<'_>,
+    url: &str,
+    proxy: &str,
+    enabled: bool,
+) -> Result<Response, (bool, String)> {
+    let body = json!({"enabled": enabled});
+    match send(ctx, url, "PATCH", proxy, Some(&body)).await? {
+        Response { status: 404 | 405, .. } => send(ctx, url, "POST", proxy, Some(&body)).await,
+        response => Ok(response),
+    }
+}
+
 /// Returns all proxies of a server by name.
 pub(crate) async fn list_proxies(ctx: &FaultContext<'_>, url: &str) -> Result<Value, InjectionError> {
     match send(ctx, url, "GET", "/proxies", None).await {
@@ -129,7 +143,7 @@ pub(crate) async fn inject(ctx: &FaultContext<'_>, toxic_ref: &ToxicRef) -> Entr
     let proxy = format!("/proxies/{}", toxic_ref.proxy);
     let response = match &toxic_ref.toxic {
         Some(toxic) => send(ctx, &toxic_ref.url, "POST", &format!("{proxy}/toxics"), Some(toxic)).await,
-        None => send(ctx, &toxic_ref.url, "POST", &proxy, Some(&json!({"enabled": false}))).await,
+        None => set_enabled(ctx, &toxic_ref.url, &proxy, false).await,
     };
     match response {
         Ok(response) if response.status == 400 => {
@@ -183,7 +197,7 @@ pub(crate) async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry, toxic_r
         Some(toxic) => {
             send(ctx, &toxic_ref.url, "DELETE", &format!("{proxy}/toxics/{}", toxic_name(toxic)), None).await
         }
-        None => send(ctx, &toxic_ref.url, "POST", &proxy, Some(&json!({"enabled": true}))).await,
+        None => set_enabled(ctx, &toxic_ref.url, &proxy, true).await,
     };
     match response {
         Err((_, message)) => return handle_unreachable(ctx, toxic_ref, message).await,
