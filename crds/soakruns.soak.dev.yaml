@@ -2688,6 +2688,11 @@ spec:
                       maxLength: 32
                       nullable: true
                       type: string
+                    interval:
+                      description: Time after which the fault is injected again, until the phase ends. At least 1s. If unset, it is injected once.
+                      maxLength: 32
+                      nullable: true
+                      type: string
                     name:
                       description: Name of the injection in the status and in records. No step of the phase can have the same name.
                       maxLength: 40

@@ -2,6 +2,8 @@
 
 use std::{fs, path::PathBuf};
 
+use k8s_openapi::api::core::v1::Event;
+use kube::{Api, api::ListParams};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use serde_json::json;
 
@@ -27,16 +29,18 @@ async fn start_prometheus(name: &str) -> (Server, String, String) {
     parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let certificate = parameters.self_signed(&key).unwrap().pem();
     let web = json!({"tls_server_config": {"cert_file": "tls.crt", "key_file": "tls.key"}, "basic_auth_users": {"soak": HASH}});
+    let address = format!("127.0.0.1:{}", free_port());
+    // A store that fails causes only a warning. This one fails, because the server doesn't accept HTTP.
+    let config = json!({"remote_read": [{"url": format!("http://{address}/read"), "read_recent": true}]});
     fs::create_dir_all(&directory).unwrap();
     for (file, content) in [
         ("tls.crt", &certificate),
         ("tls.key", &key.serialize_pem()),
         ("web.yml", &web.to_string()),
-        ("config.yml", &String::new()),
+        ("config.yml", &config.to_string()),
     ] {
         fs::write(directory.join(file), content).unwrap();
     }
-    let address = format!("127.0.0.1:{}", free_port());
     let server = Server::start("SOAK_TEST_PROMETHEUS", |command| {
         let options = [
             "--config.file=config.yml",
@@ -78,7 +82,7 @@ async fn credentials_and_certificates_come_from_secrets() {
     });
     let spec = json!({
         "cycles": 1,
-        "monitors": [{"name": "query", "interval": "5s", "promql": {"url": url, "query": "vector(7)", "auth": auth, "tls": tls}}],
+        "monitors": [{"name": "query", "interval": "5s", "promql": {"url": url, "query": "missing or vector(7)", "auth": auth, "tls": tls}}],
         "phases": [{"name": "work", "steps": [
             {"name": "header", "retry": {"limit": 5}, "http": {"url": ready, "headers": headers, "tls": tls}},
             {"name": "anonymous", "http": {"url": ready, "tls": {"insecureSkipVerify": true}, "successCondition": "response.status == 401"}},
@@ -91,6 +95,12 @@ async fn credentials_and_certificates_come_from_secrets() {
     let run = namespace.wait_until_finished("login").await;
     assert_eq!(phase(&run), RunPhase::Succeeded, "{:#}", json!(run.status));
     assert!(!json!([run, namespace.records(&run, "summary").await]).to_string().contains(PASSWORD));
+    let events: Api<Event> = Api::namespaced(namespace.client.clone(), &namespace.name);
+    let warning = wait_for("the warning of Prometheus", || async {
+        events.list(&ListParams::default().fields("reason=QueryWarning")).await.ok()?.items.pop()?.message
+    })
+    .await;
+    assert!(warning.starts_with("Monitor query may have incomplete data: remote_read"), "{warning}");
 
     for (name, http, expected) in [
         (

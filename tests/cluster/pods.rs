@@ -3,10 +3,10 @@
 use std::fs;
 
 use futures::future::join_all;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 use kube::{
-    ResourceExt,
-    api::{DeleteParams, EvictParams, ListParams},
+    Api, ResourceExt,
+    api::{DeleteParams, EvictParams, ListParams, PostParams},
 };
 use serde_json::{Value, json};
 
@@ -298,5 +298,48 @@ async fn accepted_exit_codes_succeed_and_check_merges_outputs_of_group() {
         json!(ends.collect::<Vec<_>>()),
         json!([["Succeeded", 105], ["Succeeded", 0], ["Succeeded", 99], ["Failed", 98]])
     );
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn finished_pods_do_not_block_deletion_of_their_claim_and_keep_their_logs() {
+    let namespace = Namespace::create("workspace").await;
+    namespace
+        .allow("claims", json!([{"apiGroups": [""], "resources": ["persistentvolumeclaims"], "verbs": ["*"]}]))
+        .await;
+    let _operator = Operator::start(&namespace);
+    let storage = json!({"storage": "1Mi"});
+    let volume = json!({"metadata": {"name": namespace.name}, "spec": {
+        "storageClassName": namespace.name, "capacity": storage, "accessModes": ["ReadWriteOnce"],
+        "hostPath": {"path": format!("{}/{}", env!("CARGO_TARGET_TMPDIR"), namespace.name), "type": "DirectoryOrCreate"},
+    }});
+    let volumes: Api<PersistentVolume> = Api::all(namespace.client.clone());
+    volumes.create(&PostParams::default(), &serde_json::from_value(volume).unwrap()).await.unwrap();
+    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "work"}, "spec": {
+        "storageClassName": namespace.name, "volumeName": namespace.name, "accessModes": ["ReadWriteOnce"],
+        "resources": {"requests": storage},
+    }});
+    let with_claim = |text: &str| {
+        let mut pod = script(text);
+        pod["template"]["spec"]["volumes"] = json!([{"name": "work", "persistentVolumeClaim": {"claimName": "work"}}]);
+        pod["template"]["spec"]["containers"][0]["volumeMounts"] = json!([{"name": "work", "mountPath": "/scratch"}]);
+        pod
+    };
+    let build = json!([
+        {"name": "workspace", "apply": {"deleteAfter": "Phase", "manifest": claim}},
+        {"name": "write", "pod": with_claim("echo 42 > /scratch/data")},
+        {"name": "read", "pod": with_claim("cat /scratch/data")},
+    ]);
+    let claims = json!([
+        {"name": "claims", "list": {"apiVersion": "v1", "kind": "PersistentVolumeClaim"}},
+        {"name": "none", "assert": {"conditions": [{"expression": "steps.claims.outputs.count == 0"}]}},
+    ]);
+    let phases = json!([{"name": "build", "steps": build}, {"name": "rest", "steps": claims}]);
+    namespace.create_run("shared", json!({"phases": phases})).await;
+    let run = namespace.wait_until_finished("shared").await;
+    assert_eq!(phase(&run), RunPhase::Succeeded, "{:#}", json!(run.status));
+    let read = &namespace.records(&run, "cycle").await[0]["phases"][0]["steps"][2];
+    assert_eq!((&read["log"]["text"], &read["container"]["image"]), (&json!("42\n"), &json!("localhost/busybox:1")));
+    volumes.delete(&namespace.name, &DeleteParams::default()).await.unwrap();
     namespace.delete().await;
 }

@@ -1,4 +1,4 @@
-//! Where and when faults start: zones, disruption budgets, quotas and forbidden times. The pods are on nodes that don't exist.
+//! Where and when faults start: zones, disruption budgets, quotas, intervals and forbidden times. The pods are on nodes that don't exist.
 
 use kube::{
     ResourceExt,
@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 
 use crate::{
     injections::{create_namespace, inject, injections, start_operator, wait_until},
-    support::{Namespace, Operator, wait_for},
+    support::{Namespace, Operator, phase, step, wait_for},
 };
-use soak_api::status::injection::InjectionPhase;
+use soak_api::{checkpoint::RunPhase, status::injection::InjectionPhase};
 
 /// Creates a ready pod whose name starts with its zone.
 async fn create_pod(namespace: &Namespace, name: &str, node: &str) {
@@ -106,5 +106,31 @@ async fn quota_accepts_stress_pod() {
         wait_until(&namespace, "stress", InjectionPhase::Skipped).await.status.unwrap().reason,
         "DryRunSucceeded"
     );
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn pods_are_killed_at_interval_while_one_step_runs() {
+    let namespace = create_namespace().await;
+    let _operator = start_operator(&namespace);
+    for name in ["a1", "a2", "a3"] {
+        create_pod(&namespace, name, "missing-6").await;
+    }
+    let gate = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "gate"});
+    let steps = json!([{"name": "load", "wait": {"objectRef": gate, "successCondition": "has(object.metadata)"}}]);
+    let template = json!({"target": shop(json!({})), "podKill": {}, "onNoTarget": "Skip"});
+    let kill = json!({"name": "kill", "phase": "load", "interval": "1s", "template": template});
+    namespace.create_run("often", json!({"phases": [{"name": "load", "steps": steps}], "injections": [kill]})).await;
+    namespace.wait_until("often", "repeated its fault", |run| step(run, "kill").is_some_and(|it| it.attempt > 4)).await;
+    assert_eq!(namespace.pods().list(&ListParams::default()).await.unwrap().items.len(), 0);
+    wait_for("the deletion of the earlier injections", || async {
+        (injections(&namespace).list(&ListParams::default()).await.unwrap().items.len() <= 1).then_some(())
+    })
+    .await;
+    namespace.apply(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "gate"}})).await;
+    let run = namespace.wait_until_finished("often").await;
+    assert_eq!(phase(&run), RunPhase::Succeeded, "{:#}", json!(run.status));
+    let record = &namespace.records(&run, "cycle").await[0]["phases"][0]["steps"];
+    assert_eq!((&record[0]["attempts"], &record[1]["outputs"]["injections"]), (&json!(1), &json!(3)), "{record:#}");
     namespace.delete().await;
 }

@@ -148,6 +148,8 @@ pub mod event {
         pub const ALERT_FIRING: &str = "AlertFiring";
         /// An alert of a run no longer fires.
         pub const ALERT_RESOLVED: &str = "AlertResolved";
+        /// Prometheus has answered the query of a monitor with warnings, so the result may be incomplete.
+        pub const QUERY_WARNING: &str = "QueryWarning";
         /// The operator could not upload logs or artifacts of a record to the object store.
         pub const FILES_LOST: &str = "FilesLost";
         /// A notification about a run could not be sent. The message has the reason.

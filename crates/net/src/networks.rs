@@ -125,7 +125,7 @@ impl Networks {
     }
 
     /// Resolves a host name to its allowed addresses.
-    async fn resolve_allowed(self, name: String) -> Result<vec::IntoIter<SocketAddr>, BoxError> {
+    pub(crate) async fn resolve_allowed(self, name: String) -> Result<vec::IntoIter<SocketAddr>, BoxError> {
         let host = name.clone();
         let all = resolve_within_share(move || Ok((host.as_str(), 0).to_socket_addrs()?.collect::<Vec<_>>())).await?;
         let allowed: Vec<SocketAddr> = all.iter().copied().filter(|address| self.allows(address.ip())).collect();

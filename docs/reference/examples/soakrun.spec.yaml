@@ -73,6 +73,7 @@ spec:
       phase: switch
       when: run.failed == 0
       initialDelay: 10s
+      interval: 1m                               # again and again, until the phase ends
       cycleInterval: 3                           # cycles 3, 6, 9 and so on
       probability: "0.5"
       template: {target: {selector: {matchLabels: {app: shop}}}, podKill: {}}

@@ -152,6 +152,12 @@ impl RunCache {
         }
         let pending = run.status.iter().flat_map(|status| &status.notifications.pending);
         inner.results.settled_notifications.retain(|id| pending.clone().any(|notification| notification.id == *id));
+        inner.results.saved_pods.retain(|key, _| {
+            let section = run.status.as_ref().and_then(|status| status.current_section.as_ref());
+            let phases = section.filter(|it| (it.section, it.cycle) == (key.section, key.cycle)).map(|it| &it.phases);
+            let mut steps = phases.into_iter().flatten().filter(|it| it.name == key.phase).flat_map(|it| &it.steps);
+            steps.any(|step| step.name == key.step && step.saved_pod.is_none())
+        });
         inner.latest = Some(run);
         if self.failures.has_errors() {
             // The API server accepts writes again, so failed tasks can be retried immediately.
@@ -367,9 +373,10 @@ impl RunCache {
             }
             _ => BACKOFF.longest,
         };
+        let first = if let TaskResult::RetryAfter(delay) = result { delay.max(BACKOFF.first) } else { BACKOFF.first };
         let (output, retry) = match result {
             TaskResult::Done => (None, false),
-            TaskResult::Retry => (None, true),
+            TaskResult::Retry | TaskResult::RetryAfter(_) => (None, true),
             TaskResult::Reported(output) => {
                 let retry = matches!(output, TaskOutput::Validation(_, Validation::NotYet { .. }));
                 (Some(output), retry)
@@ -416,9 +423,11 @@ impl RunCache {
                 inner.results.pending_deletions.insert(name, reason);
             }
             Some(TaskOutput::NotificationSettled(id)) => inner.results.settled_notifications.push(id),
+            Some(TaskOutput::AlertsRepeated(at)) => inner.results.alerts_repeated_at = Some(at),
+            Some(TaskOutput::SavedPod(saved)) => inner.results.saved_pods.extend([*saved]),
         }
         if retry {
-            inner.failed_tasks.record(task.clone(), Backoff { longest, ..BACKOFF });
+            inner.failed_tasks.record(task.clone(), Backoff { first, longest: longest.max(first) });
         } else {
             inner.failed_tasks.remove(task);
         }
@@ -644,5 +653,12 @@ mod tests {
         cache.record_write(Arc::new(SoakRun { metadata: metadata("2"), spec, status: None }));
         cache.record_error();
         assert!(cache.latest(&metadata("1")).is_some());
+    }
+
+    #[test]
+    fn task_waits_as_long_as_server_asks() {
+        let (cache, task, before) = (RunCache::default(), Task::Notify("1-1".into()), Instant::now());
+        cache.record_result(0, &task, TaskResult::RetryAfter(Duration::from_mins(10)));
+        assert!(!cache.try_start(&task) && cache.next_retry(before) > Some(Duration::from_mins(9)));
     }
 }

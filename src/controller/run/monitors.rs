@@ -3,22 +3,23 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use chrono::{DateTime, Utc};
-use kube::runtime::reflector::ObjectRef;
+use kube::{Resource, runtime::reflector::ObjectRef};
 
-use super::{cache::RunCache, prepare::plans::PlanResult};
+use super::{cache::RunCache, prepare::plans::PlanResult, redaction::Redactor};
 use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::monitors::{MonitorCluster, MonitorContext, Monitors};
 use soak_analysis::Series;
 use soak_api::{
     Reason, RunState, SoakRun,
     checkpoint::SectionStatus,
+    names::event,
     records::{AlertRecord, MatchedLine, MonitorRecord, SeriesRecord},
 };
 use soak_engine::monitor::{self, bucket_width, was_firing_during};
 use soak_limits::memory::CacheMemory;
 use soak_net::cluster::connections::RunClusters;
 use soak_plan::{
-    Plan,
+    ObjectEvent, ObjectEventType, Plan,
     monitor::{MonitorObservation, MonitorPlan, PodSeries, VALUE},
 };
 
@@ -41,12 +42,14 @@ pub fn observe(
         cache.stop_monitors();
         return BTreeMap::new();
     };
+    // Warnings, and the reason why a monitor failed, can quote a response of a server.
+    let redactor = cache.redactor(Duration::MAX).unwrap_or_default();
     let find_cluster = |monitor: &MonitorPlan| monitor_cluster(monitor, status, clusters);
     let mut observations = cache.observe_monitors(status.monitors(), |monitors| {
         if monitors.is_running() {
             return monitors.update_clusters(&plan.monitors, find_cluster);
         }
-        let context = monitor_context(ctx, plan, run, status, started_at);
+        let context = monitor_context(ctx, plan, run, status, started_at, redactor.clone());
         let mut memory = CacheMemory::for_namespace(&context.namespace);
         match memory.resize(plan.monitor_memory) {
             Ok(()) => *monitors = Monitors::start(&plan.monitors, &context, find_cluster).with_memory(memory),
@@ -54,8 +57,6 @@ pub fn observe(
             Err(error) => monitors.set_error(&plan.monitors, &error.to_string()),
         }
     });
-    // The reason why a monitor failed can quote a response of a server.
-    let redactor = cache.redactor(Duration::MAX).unwrap_or_default();
     for (_, message) in observations.values_mut().filter_map(|observation| observation.error.as_mut()) {
         *message = redactor.redact(std::mem::take(message));
     }
@@ -79,10 +80,17 @@ fn monitor_context(
     run: &SoakRun,
     status: &RunState,
     started_at: DateTime<Utc>,
+    redactor: Redactor,
 ) -> MonitorContext {
     let identity = run_identity(run);
     let (wakeups, object) = (ctx.wakeups.clone(), ObjectRef::from_obj(run));
+    let (events, reference) = (ctx.controller.events.clone(), run.object_ref(&()));
+    let warn = move |message| {
+        let (reason, message) = (event::QUERY_WARNING.into(), redactor.redact(message));
+        events.record(reference.clone(), ObjectEvent { type_: ObjectEventType::Warning, reason, message });
+    };
     MonitorContext {
+        warn: Arc::new(warn),
         namespace: identity.namespace.clone(),
         account: identity.account(),
         started_at,

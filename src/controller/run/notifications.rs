@@ -27,7 +27,7 @@ use soak_api::{
     text,
 };
 use soak_expr::{Scope, render_json};
-use soak_limits::memory;
+use soak_limits::{clock, memory};
 use soak_net::request::{self, Request, RequestFailure};
 use soak_plan::{ObjectEvent, ObjectEventType, Plan};
 use soak_store::{RecordPart, StoreError};
@@ -40,12 +40,13 @@ const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 const LOG_LINES: usize = 10;
 /// Maximum length of a log in a notification, in bytes. Some chats limit messages to 4,096 characters.
 const LOG_BYTES: usize = 1_500;
-/// Status codes with which servers reject the content of a request. Another attempt would have the same result.
-const REJECTED: [u64; 3] = [400, 413, 422];
-/// Time after which an alert ends in Alertmanager if the run doesn't end it earlier.
-const ALERT_DURATION: TimeDelta = TimeDelta::hours(24);
-/// Same as [`ALERT_DURATION`] for the alerts of monitors, which the run doesn't end.
-const MONITOR_ALERT_DURATION: TimeDelta = TimeDelta::hours(1);
+/// Status codes with which servers reject the content of a request, or report that a webhook was removed. Another attempt would have the
+/// same result.
+const REJECTED: [u64; 4] = [400, 410, 413, 422];
+/// Maximum delay that a server can request with `Retry-After`.
+const MAX_RETRY_DELAY: Duration = Duration::from_hours(1);
+/// Time after which the alert about failing cycles ends unless it is repeated, for example on a replica that has missed its end.
+const UNREPEATED_ALERT_DURATION: TimeDelta = TimeDelta::minutes(5);
 
 /// Reason why a notification was not sent.
 #[derive(Debug)]
@@ -56,11 +57,13 @@ pub struct SendFailure {
     pub message: String,
     /// Whether another attempt would have the same result.
     is_rejected: bool,
+    /// Delay that the server has requested.
+    retry_after: Option<Duration>,
 }
 
 impl SendFailure {
     fn new(reason: impl Into<Reason>, message: impl Into<String>) -> Self {
-        Self { reason: reason.into(), message: message.into(), is_rejected: false }
+        Self { reason: reason.into(), message: message.into(), is_rejected: false, retry_after: None }
     }
 }
 
@@ -89,7 +92,7 @@ pub async fn send(ctx: &RunContext, run: &SoakRun, plan: Option<&Plan>, notifica
         Ok(Err(failure)) => failure,
         Err(_) => SendFailure::new(Reason::Timeout, format!("no response within {} s", SEND_TIMEOUT.as_secs())),
     };
-    let SendFailure { message, is_rejected, .. } = failure;
+    let SendFailure { message, is_rejected, retry_after, .. } = failure;
     warn!(notification = notification.id, error = message, "failed to send a notification");
     let message = format!("Failed to send a notification: {message}");
     let note = ObjectEvent { type_: ObjectEventType::Warning, reason: event::NOTIFICATION_FAILED.into(), message };
@@ -97,8 +100,24 @@ pub async fn send(ctx: &RunContext, run: &SoakRun, plan: Option<&Plan>, notifica
     if is_rejected {
         TaskResult::Reported(TaskOutput::NotificationSettled(notification.id.clone()))
     } else {
-        TaskResult::Retry
+        retry_after.map_or(TaskResult::Retry, TaskResult::RetryAfter)
     }
+}
+
+/// Sends active alerts again. After a failure, the next repetition is the next attempt.
+pub async fn repeat(ctx: &RunContext, run: &SoakRun, alerts: &[Notification]) -> TaskResult {
+    for alert in alerts {
+        if !matches!(send(ctx, run, None, alert).await, TaskResult::Reported(_)) {
+            break;
+        }
+    }
+    TaskResult::Reported(TaskOutput::AlertsRepeated(clock::now()))
+}
+
+/// Parses the header `Retry-After`, which has a number of seconds or a date.
+fn parse_retry_after(value: &str, now: DateTime<Utc>) -> Option<Duration> {
+    let until_date = || (DateTime::parse_from_rfc2822(value).ok()?.to_utc() - now).to_std().ok();
+    Some(value.trim().parse().ok().map(Duration::from_secs).or_else(until_date)?.min(MAX_RETRY_DELAY))
 }
 
 /// Checks the Secret of the receiver without sending a request to it.
@@ -140,7 +159,12 @@ async fn try_send(
     };
     memory::reserve_for_request(&body).map_err(|error| SendFailure::new(Reason::OutOfMemory, error.to_string()))?;
     let request = create_request(ctx, run, spec, content_type, &body).await?;
-    let response = request::send(&request, &ctx.step_settings.networks).await?;
+    let networks = &ctx.step_settings.networks;
+    let response = match spec.type_ {
+        ReceiverType::Webhook => request::send(&request, networks).await?,
+        // Replicas don't pass alerts on to each other.
+        ReceiverType::Alertmanager => request::send_to_each_address(&request, networks).await?,
+    };
     let status = response["status"].as_u64().unwrap_or_default();
     if (200..300).contains(&status) {
         return Ok(());
@@ -152,6 +176,7 @@ async fn try_send(
         redaction::load(ctx, run).await.redact(format!("the server responded with status {status}{hint}{answer}"));
     Err(SendFailure {
         is_rejected: REJECTED.contains(&status),
+        retry_after: response["headers"]["retry-after"].as_str().and_then(|it| parse_retry_after(it, clock::now())),
         ..SendFailure::new(Reason::UnexpectedResponse, message)
     })
 }
@@ -295,7 +320,7 @@ fn cloud_event(run: &SoakRun, notification: &Notification, mut data: Value) -> V
 
 /// Returns the alerts for Alertmanager. An alert with the same labels and an end time in the past ends an earlier one.
 fn alerts(run: &SoakRun, notification: &Notification, variable: &Value) -> Value {
-    let alert = |name: &str, severity: Severity, duration: TimeDelta| {
+    let alert = |name: &str, severity: Severity, end: DateTime<Utc>| {
         let mut labels: BTreeMap<&str, String> = BTreeMap::from([
             ("alertname", name.to_owned()),
             ("severity", severity.as_str().to_lowercase()),
@@ -305,25 +330,23 @@ fn alerts(run: &SoakRun, notification: &Notification, variable: &Value) -> Value
         if !notification.subject.is_empty() {
             labels.insert("subject", notification.subject.clone());
         }
-        let mut alert = json!({"labels": labels, "endsAt": format_time(notification.at + duration)});
-        if duration > TimeDelta::zero() {
+        let mut alert = json!({"labels": labels, "endsAt": format_time(end)});
+        if end > notification.at {
             alert["startsAt"] = json!(format_time(notification.at));
             alert["annotations"] = json!({"summary": variable["message"], "description": variable["text"]});
         }
         alert
     };
-    let failing = |duration| alert("SoakCycleFailed", Severity::Warning, duration);
-    let severity = notification.severity;
+    let failing = |end| alert("SoakCycleFailed", Severity::Warning, end);
+    let Notification { severity, at, .. } = *notification;
+    let end = notification.alert_end().unwrap_or_else(|| clock::now().max(at) + UNREPEATED_ALERT_DURATION);
     match notification.kind {
-        NotificationKind::CycleFailed => json!([failing(ALERT_DURATION)]),
-        NotificationKind::Recovered => json!([failing(TimeDelta::zero())]),
-        NotificationKind::AlertFiring => json!([alert("SoakAlertFiring", severity, MONITOR_ALERT_DURATION)]),
-        NotificationKind::FaultNotReverted => json!([alert("SoakFaultNotReverted", severity, ALERT_DURATION)]),
+        NotificationKind::CycleFailed | NotificationKind::Recovered => json!([failing(end)]),
+        NotificationKind::AlertFiring => json!([alert("SoakAlertFiring", severity, end)]),
+        NotificationKind::FaultNotReverted => json!([alert("SoakFaultNotReverted", severity, end)]),
         // A successful run is no reason for an alert.
-        NotificationKind::RunFinished if severity == Severity::Info => json!([failing(TimeDelta::zero())]),
-        NotificationKind::RunFinished => {
-            json!([failing(TimeDelta::zero()), alert("SoakRunUnsuccessful", severity, ALERT_DURATION)])
-        }
+        NotificationKind::RunFinished if severity == Severity::Info => json!([failing(at)]),
+        NotificationKind::RunFinished => json!([failing(at), alert("SoakRunUnsuccessful", severity, end)]),
     }
 }
 

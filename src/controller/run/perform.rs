@@ -74,7 +74,7 @@ pub async fn perform(
         });
         let (finish, finished) = oneshot::channel();
         // A run never waits for the receiver of its notifications.
-        if matches!(task, Task::Notify(_)) {
+        if matches!(task, Task::Notify(_) | Task::RepeatAlerts) {
             drop(finished);
         } else {
             awaited.push(finished);
@@ -135,6 +135,7 @@ fn task_for(effect: &Effect, run: &SoakRun, cache: &RunCache) -> Option<Task> {
         Effect::ObserveStep(key) => return check_step(key, cache),
         Effect::StopStep(key) => Task::Stop(key.clone()),
         Effect::StopPod { uid, .. } => Task::StopPod(uid.clone()),
+        Effect::SavePod(key) => Task::SavePod(key.clone()),
         Effect::DeletePod { uid, .. } => Task::DeletePod(uid.clone()),
         Effect::DeleteObject(object) => Task::DeleteObject(object_key(object)),
         Effect::StoreRecord => {
@@ -151,6 +152,7 @@ fn task_for(effect: &Effect, run: &SoakRun, cache: &RunCache) -> Option<Task> {
         Effect::ReleaseMutex(_) => Task::ReleaseMutex,
         Effect::StoreSummary => Task::Summary,
         Effect::Notify(notification) => Task::Notify(notification.id.clone()),
+        Effect::RepeatAlerts(_) => Task::RepeatAlerts,
         Effect::DeleteRun => Task::DeleteRun,
     })
 }
@@ -196,6 +198,7 @@ async fn run_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, effect:
             // The engine repeats the stop request while the step is active. The backoff limits the number of requests.
             TaskResult::Retry
         }
+        Effect::SavePod(key) => records::save_pod(task_ctx, key).await,
         Effect::StoreRecord => records::store_record(task_ctx).await,
         Effect::StoreRecordInConfigMap => records::store_record_in_config_map(task_ctx).await,
         Effect::UploadRecords(waiting) => records::forward_records(task_ctx, &waiting).await,
@@ -307,6 +310,7 @@ async fn run_task_without_plan(ctx: &RunContext, cache: &RunCache, run: &SoakRun
         Effect::AcquireMutex(key) => mutex::acquire(ctx, run, &key).await,
         Effect::ReleaseMutex(key) => mutex::release(ctx, run, &key).await,
         Effect::Notify(notification) => notifications::send(ctx, run, None, &notification).await,
+        Effect::RepeatAlerts(alerts) => notifications::repeat(ctx, run, &alerts).await,
         Effect::DeleteRun => delete_run(ctx, run).await,
         _ => TaskResult::Done,
     }

@@ -41,6 +41,8 @@ use soak_plan::{
 
 /// Time after which a missing kind is requested again.
 const KIND_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Minimum time between two events with the warnings of a monitor.
+const WARNING_INTERVAL: Duration = Duration::from_mins(10);
 
 /// Fetches the data of one monitor, and keeps its watch.
 pub(super) struct Fetcher {
@@ -56,6 +58,10 @@ pub(super) struct Fetcher {
     /// Time until which the monitor was evaluated before this process started it.
     observed_until: DateTime<Utc>,
     logs: Option<LogWatch>,
+    /// Name of the monitor.
+    name: String,
+    /// Time at which the monitor last reported the warnings of a server.
+    warned_at: Option<Instant>,
 }
 
 impl Fetcher {
@@ -72,6 +78,8 @@ impl Fetcher {
             retry_at: None,
             observed_until,
             logs: None,
+            name: plan.name.clone(),
+            warned_at: None,
         }
     }
 
@@ -238,10 +246,16 @@ impl Fetcher {
         self.ctx.secrets.resolve(&self.ctx.account, connection).await.map_err(|failure| failure.message)
     }
 
-    async fn query_prometheus(&self, it: &PromqlMonitor) -> Result<Vec<Subject>, String> {
+    async fn query_prometheus(&mut self, it: &PromqlMonitor) -> Result<Vec<Subject>, String> {
         let url = promql::query_url(&it.url, &it.query)?;
         let request = self.access(it.connection()).await?.request(&url, None, None)?;
         let response = send(&request, &self.ctx.networks).await.map_err(|failure| failure.to_string())?;
+        if let Some(warnings) = promql::warnings(&response)
+            && self.warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL)
+        {
+            self.warned_at = Some(Instant::now());
+            (self.ctx.warn)(format!("Monitor {} may have incomplete data: {warnings}", self.name));
+        }
         promql::parse_response(&response)
     }
 

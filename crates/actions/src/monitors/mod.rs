@@ -63,6 +63,8 @@ pub struct MonitorContext {
     pub secrets: crate::connection::Secrets,
     /// Function that wakes the run when an alert may have changed.
     pub wake: Arc<dyn Fn() + Send + Sync>,
+    /// Function that shows the warning of a server to the user.
+    pub warn: Arc<dyn Fn(String) + Send + Sync>,
 }
 
 /// Current cluster of a monitor. It changes when roles swap or credentials are replaced, so each reconcile of the run updates it.
@@ -323,6 +325,7 @@ mod tests {
         runtime.spawn_blocking(move || ended.recv());
         let plan = Arc::new(plan(json!({"name": "m", "interval": "1s", "http": {"url": "http://127.0.0.1:1"}})));
         let ctx = MonitorContext {
+            warn: Arc::new(drop),
             namespace: "n".into(),
             account: Account { namespace: "n".into(), name: "soak".into() },
             started_at: clock::now(),

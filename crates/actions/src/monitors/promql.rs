@@ -58,6 +58,13 @@ pub(super) fn parse_response(response: &Value) -> Result<Vec<Subject>, String> {
     }
 }
 
+/// Returns the first warnings in a response, if it has any.
+pub(super) fn warnings(response: &Value) -> Option<String> {
+    let warnings: Vec<&str> =
+        response["json"]["warnings"].as_array()?.iter().filter_map(Value::as_str).take(3).collect();
+    (!warnings.is_empty()).then(|| warnings.join("; "))
+}
+
 fn to_subject(series: &Value) -> Subject {
     let labels = series["metric"].as_object().cloned().unwrap_or_default();
     let mut named: Vec<String> =

@@ -113,7 +113,7 @@ fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue
         ("targets", text(&status.target_summary)),
         (InjectStep::INJECTED_AT, time(status.injected_at)),
         (InjectStep::REVERTED_AT, time(ended_at.filter(|_| was_lasting))),
-        ("activeSeconds", active.map(OutputValue::Number)),
+        (InjectStep::ACTIVE_SECONDS, active.map(OutputValue::Number)),
         (InjectStep::TIME_TO_RECOVER, status.time_to_recover_seconds.map(OutputValue::Number)),
     ]
     .into_iter()

@@ -25,7 +25,7 @@ pub enum CheckpointError {
     Unreadable,
 }
 
-/// Returns the checkpoint of a state. If it is too long, provisional samples, messages of earlier attempts, and details of failed
+/// Returns the checkpoint of a state. If it is too long, provisional samples, messages of earlier attempts, and details of
 /// pods and of loads are omitted.
 pub(crate) fn write(status: &RunState) -> serde_json::Result<String> {
     let text = encode(status)?;
@@ -37,6 +37,7 @@ pub(crate) fn write(status: &RunState) -> serde_json::Result<String> {
     let phases = short.current_section.iter_mut().flat_map(|section| &mut section.phases);
     for step in phases.flat_map(|phase| &mut phase.steps) {
         step.previous_attempts.iter_mut().for_each(|past| past.message.clear());
+        step.saved_pod.iter_mut().for_each(|pod| **pod = super::SavedPod::default());
         if let Some(pods) = &mut step.failed_pods {
             let last =
                 pods.failures.pop().map(|last| crate::checkpoint::PreviousAttempt { message: String::new(), ..last });

@@ -36,8 +36,8 @@ pub use load::{Activation, FaultWindow, LoadResults, LoadStatus, MAX_FAULT_WINDO
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};
 pub use section::{
-    FailedPods, Failure, FailureClass, OutputValue, PhaseStatus, PreviousAttempt, SectionKind, SectionStatus,
-    StepFault, StepKey, StepState, StepStatus,
+    FailedPods, Failure, FailureClass, OutputValue, PhaseStatus, PreviousAttempt, Repetitions, SavedPod, SectionKind,
+    SectionStatus, StepFault, StepKey, StepState, StepStatus,
 };
 
 pub use results::{CycleCounts, CycleSummary, Metric, PendingRecord, RecordRef, StoredRecords};
@@ -197,6 +197,11 @@ impl TrackedObject {
     /// Returns whether the object is a `FailureInjection`.
     pub fn is_injection(&self) -> bool {
         self.kind == "FailureInjection" && self.api_version.starts_with(crate::names::GROUP)
+    }
+
+    /// Returns whether the object is a `PersistentVolumeClaim`.
+    pub fn is_claim(&self) -> bool {
+        self.kind == "PersistentVolumeClaim" && self.api_version == "v1"
     }
 }
 

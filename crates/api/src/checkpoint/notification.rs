@@ -1,6 +1,6 @@
 //! Notifications about a run that the receiver has not accepted yet.
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 use serde::{Deserialize, Serialize};
 
 use super::RecordRef;
@@ -57,6 +57,20 @@ pub struct Notification {
     pub released_at: Option<DateTime<Utc>>,
 }
 
+impl Notification {
+    /// Returns the time at which the alert about the event ends in Alertmanager, or `None` if it lasts until the run ends it.
+    pub fn alert_end(&self) -> Option<DateTime<Utc>> {
+        let hours = match self.kind {
+            NotificationKind::CycleFailed => return None,
+            NotificationKind::Recovered => 0,
+            NotificationKind::RunFinished if self.severity == Severity::Info => 0,
+            NotificationKind::AlertFiring => 1,
+            NotificationKind::FaultNotReverted | NotificationKind::RunFinished => 24,
+        };
+        Some(self.at + TimeDelta::hours(hours))
+    }
+}
+
 /// State of the notifications about a run attempt.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -70,6 +84,9 @@ pub struct NotificationState {
     /// Times of the latest notifications that count towards the hourly limit, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub counted_at: Vec<DateTime<Utc>>,
+    /// Notifications whose alerts in Alertmanager may not have ended, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub alerts: Vec<Notification>,
 }
 
 impl NotificationState {

@@ -7,7 +7,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Outcome;
-use crate::{Reason, records::LoadRecord, spec::step::InjectStep};
+use crate::{
+    Reason,
+    records::{ContainerRecord, LoadRecord, LogRecord},
+    spec::step::InjectStep,
+};
 
 /// Kind of a section.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
@@ -164,6 +168,32 @@ pub struct FailedPods {
     pub is_log_truncated: bool,
 }
 
+/// Earlier faults of an entry in `injections` that has an `interval`. The size doesn't depend on their number.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Repetitions {
+    /// Time at which the next injection is due. Unset until the current one has finished.
+    pub next_at: Option<DateTime<Utc>>,
+    /// Time at which the attempt with the first fault started.
+    pub started_at: Option<DateTime<Utc>>,
+    /// Longest time from a fault to the recovery, or to the end of its attempt if the recovery is unknown.
+    pub longest_seconds: f64,
+    /// Combined outputs of the faults.
+    #[schemars(schema_with = "outputs_schema")]
+    pub outputs: BTreeMap<String, OutputValue>,
+}
+
+/// Data for the record from a pod that is deleted before the record is stored.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct SavedPod {
+    /// End of the log. Unset if it can't be read.
+    pub log: Option<LogRecord>,
+    /// Program of the first container.
+    pub container: Option<ContainerRecord>,
+}
+
 /// State of a step.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -236,6 +266,10 @@ pub struct StepStatus {
     pub previous_attempts: Vec<PreviousAttempt>,
     /// Failed pods of the current attempt of a `job` step.
     pub failed_pods: Option<Box<FailedPods>>,
+    /// Earlier faults of a repeated injection, until its phase ends.
+    pub repetitions: Option<Box<Repetitions>>,
+    /// Data of the pod, if the pods of the step must be deleted early because they mount a claim.
+    pub saved_pod: Option<Box<SavedPod>>,
 }
 
 impl StepStatus {

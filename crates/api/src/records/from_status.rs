@@ -132,7 +132,10 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogRecord>) -> StepRec
         outputs,
         previous_attempts,
         failed_pods,
+        repetitions: _,
+        saved_pod,
     } = step;
+    let saved_log = saved_pod.as_ref().and_then(|saved| saved.log.as_ref());
     let failed_pods = failed_pods.as_deref();
     let pod_failures = failed_pods.into_iter().flat_map(|pods| &pods.failures);
     let (ran, pending) = times(*started_at, *running_at, *finished_at, pod.is_some());
@@ -158,9 +161,9 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogRecord>) -> StepRec
         pod: pod.as_deref().map(|pod| cut(pod, WORD)),
         node: node.as_deref().map(|node| cut(node, WORD)),
         timeout_seconds: None,
-        container: None,
+        container: saved_pod.as_ref().and_then(|saved| saved.container.clone()),
         exit_code: *exit_code,
-        log: pod.as_ref().and_then(|pod| logs.get(pod)).cloned().or_else(|| failed_pod_log(failed_pods?)),
+        log: pod.as_ref().and_then(|pod| logs.get(pod)).or(saved_log).cloned().or_else(|| failed_pod_log(failed_pods?)),
         artifacts: None,
         reproduce: None,
         previous_attempts: previous_attempts.iter().chain(pod_failures).map(previous_attempt).collect(),

@@ -5,7 +5,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::CycleRecord;
-use crate::checkpoint::Outcome;
+use crate::{
+    checkpoint::{Outcome, OutputValue},
+    spec::step::InjectStep,
+};
 
 /// Maximum number of periods.
 const MAX_PERIODS: usize = 48;
@@ -90,7 +93,11 @@ impl CycleHistory {
             faults: 0,
         };
         for (phase, step) in steps.filter(|(_, step)| step.fault().is_some()) {
-            period.faults += 1;
+            let count = match step.outputs.get(InjectStep::INJECTIONS) {
+                Some(OutputValue::Integer(count)) => u32::try_from(*count).unwrap_or(1),
+                _ => 1,
+            };
+            period.faults = period.faults.saturating_add(count);
             if cycle.outcome != Outcome::Inconclusive {
                 self.add_fault(cycle, phase, &step.name);
             }

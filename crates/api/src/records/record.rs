@@ -336,7 +336,7 @@ impl CycleRecord {
     #[must_use]
     pub fn with_containers(mut self, mut containers: BTreeMap<String, ContainerRecord>) -> Self {
         for step in self.phases.iter_mut().flat_map(|phase| &mut phase.steps) {
-            step.container = step.pod.as_ref().and_then(|pod| containers.remove(pod));
+            step.container = step.pod.as_ref().and_then(|pod| containers.remove(pod)).or(step.container.take());
         }
         self
     }

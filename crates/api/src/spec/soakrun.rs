@@ -89,6 +89,8 @@ pub struct RunInjection {
     pub phase: String,
     /// Delay between the start of the phase and the injection. Defaults to 0s.
     pub initial_delay: Option<Duration>,
+    /// Time after which the fault is injected again, until the phase ends. At least 1s. If unset, it is injected once.
+    pub interval: Option<Duration>,
     /// Number of cycles between injections. With 3, the fault is injected in cycles 3, 6, 9 and so on. Defaults to 1, which means every
     /// cycle. To require the recovery from the fault, use an `inject` step with `when: cycle.number % 3 == 0` instead.
     #[schemars(range(min = 1, max = 1_000_000))]

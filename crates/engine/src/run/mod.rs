@@ -14,6 +14,7 @@
 //!
 //! This folder may use the verdict, the loads, the monitors and the time.
 
+mod claims;
 pub(crate) mod clusters;
 pub(crate) mod conditions;
 mod ending;

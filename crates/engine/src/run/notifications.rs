@@ -14,7 +14,7 @@ use soak_api::{
         Notification, NotificationKind, NotificationState, Outcome, RecordRef, RunPhase, SectionKind, TrackedObject,
     },
     names::event,
-    spec::monitor::Severity,
+    spec::{monitor::Severity, notifications::ReceiverType},
     text,
 };
 use soak_plan::{Effect, object_key};
@@ -23,6 +23,10 @@ use soak_plan::{Effect, object_key};
 const MAX_PER_HOUR: usize = 10;
 /// Time that the operator tries to send a notification.
 const RETRY_TIMEOUT: TimeDelta = TimeDelta::hours(1);
+/// Time between two repetitions of the active alerts.
+const REPEAT_INTERVAL: TimeDelta = TimeDelta::minutes(1);
+/// Maximum number of alerts that are repeated.
+const MAX_REPEATED: usize = 8;
 /// Maximum length of a message in bytes.
 const MAX_MESSAGE: usize = 512;
 
@@ -35,7 +39,7 @@ pub(crate) fn update(status: &mut RunState, context: &mut Context<'_>) {
     let initial = RunState::default();
     let before = run.status.as_ref().filter(|before| before.attempt == status.attempt).unwrap_or(&initial);
     if before.phase.is_final() {
-        return;
+        return repeat_alerts(status, context);
     }
     let new = find_new(before, status, context);
     let is_final = status.phase.is_final();
@@ -43,6 +47,9 @@ pub(crate) fn update(status: &mut RunState, context: &mut Context<'_>) {
     state.pending.retain(|notification| !is_settled(notification, context));
     for notification in new {
         add(notification, status.attempt, state);
+        if run.spec.notifications.as_ref().is_some_and(|spec| spec.type_ == ReceiverType::Alertmanager) {
+            update_alerts(state, context);
+        }
         // Otherwise, the next notification would replace this one even below the limit.
         release(false, state, context);
     }
@@ -56,6 +63,43 @@ pub(crate) fn update(status: &mut RunState, context: &mut Context<'_>) {
         }
     }
     are_sent(status, context);
+    repeat_alerts(status, context);
+}
+
+/// Updates the active alerts from the notification that was added last.
+fn update_alerts(state: &mut NotificationState, context: &Context<'_>) {
+    let Some(new) = state.pending.last() else { return };
+    let ends_failures = matches!(new.kind, NotificationKind::Recovered | NotificationKind::RunFinished);
+    state.alerts.retain(|old| {
+        let is_replaced = (old.kind, &old.subject, old.severity) == (new.kind, &new.subject, new.severity);
+        !is_replaced && old.alert_end().map_or(!ends_failures, |end| context.now < end)
+    });
+    if new.alert_end().is_none_or(|end| context.now < end) {
+        state.alerts.push(new.clone());
+    }
+    if state.alerts.len() > MAX_REPEATED {
+        // The alert about failing cycles would end without its repetitions.
+        let first = state.alerts.iter().enumerate().min_by_key(|(_, it)| (it.alert_end().is_none(), it.alert_end()));
+        state.alerts.remove(first.map_or(0, |(index, _)| index));
+    }
+}
+
+/// Requests the repetition of the alerts that were sent and have not ended.
+fn repeat_alerts(status: &RunState, context: &mut Context<'_>) {
+    if is_interrupted(context) {
+        return;
+    }
+    let state = &status.notifications;
+    // A finished run keeps its pending notifications, although they were sent.
+    let is_waiting =
+        |alert: &Notification| !status.phase.is_final() && state.pending.iter().any(|it| it.id == alert.id);
+    let is_active = |alert: &&Notification| alert.alert_end().is_none_or(|end| context.now < end) && !is_waiting(alert);
+    let active: Vec<Notification> = state.alerts.iter().filter(is_active).cloned().collect();
+    let Some(first) = active.first() else { return };
+    let last_sent_at = context.observations.alerts_repeated_at.map_or(first.at, |at| at.max(first.at));
+    if context.has_reached(last_sent_at + REPEAT_INTERVAL) {
+        context.request(Effect::RepeatAlerts(active));
+    }
 }
 
 /// Returns whether the run was deleted or aborted. The uninstallation of the operator aborts all runs, and neither must wait for the

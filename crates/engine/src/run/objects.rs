@@ -3,7 +3,7 @@
 use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 use serde_json::{Value, json};
 
-use super::step::StepInput;
+use super::{claims, step::StepInput};
 use crate::Context;
 use soak_api::{
     Reason, RunState,
@@ -41,6 +41,38 @@ pub(crate) fn delete_tracked(scopes: &[DeleteAfter], status: &mut RunState, cont
 /// Requests the deletion of the injections of a cycle, so that no fault remains. Returns whether all of them are deleted.
 pub(crate) fn delete_injections(status: &mut RunState, context: &mut Context<'_>) -> bool {
     delete_matching(|object| object.delete_after != DeleteAfter::Run && object.is_injection(), status, context)
+}
+
+/// Returns the tracked objects that are named after the attempts of a step, up to the attempt `last`.
+pub(crate) fn of_attempts<'a>(
+    step: &StepKey,
+    last: u32,
+    tracked: &'a mut [TrackedObject],
+    context: &Context<'_>,
+) -> impl Iterator<Item = &'a mut TrackedObject> + use<'a> {
+    let metadata = &context.run.metadata;
+    let [run, uid] = [&metadata.name, &metadata.uid].map(|it| it.as_deref().unwrap_or_default());
+    let attempts = (1..=last).rev().take(MAX_TRACKED_OBJECTS);
+    let names: Vec<String> =
+        attempts.map(|attempt| attempt_name(run, uid, &StepKey { attempt, ..step.clone() })).collect();
+    tracked.iter_mut().filter(move |object| names.contains(&object.name))
+}
+
+/// Starts to delete the injections of a step before their cycle ends. [`continue_deletions`] finishes this.
+pub(crate) fn start_deletion_of_attempts(
+    step: &StepKey,
+    last: u32,
+    tracked: &mut [TrackedObject],
+    context: &Context<'_>,
+) {
+    for object in of_attempts(step, last, tracked, context).filter(|it| it.delete_after == DeleteAfter::Cycle) {
+        object.deletion_requested_at.get_or_insert(context.now);
+    }
+}
+
+/// Requests the deletion of the injections that later ones have replaced. No step waits for it.
+pub(crate) fn continue_deletions(status: &mut RunState, context: &mut Context<'_>) {
+    delete_matching(|object| object.is_injection() && object.deletion_requested_at.is_some(), status, context);
 }
 
 /// Stops tracking the injections whose faults remain, because only their journals have the old values. They are deleted with the run.
@@ -301,7 +333,7 @@ fn is_needed(status: &RunState, key: Option<&StepKey>, terminated: bool) -> bool
         return key.run_attempt > status.attempt;
     }
     if status.hold.as_ref().is_some_and(|hold| (key.section, key.cycle) == (SectionKind::Cycle, hold.cycle)) {
-        return true;
+        return !claims::is_deleting(&status.tracked_objects);
     }
     let Some(section) = &status.current_section else {
         return !status.phase.is_final() && last_section(status).is_none_or(|last| (key.section, key.cycle) > last);
@@ -311,6 +343,9 @@ fn is_needed(status: &RunState, key: Option<&StepKey>, terminated: bool) -> bool
     }
     let phase = section.phases.iter().find(|phase| phase.name == key.phase);
     let step = phase.and_then(|phase| phase.steps.iter().find(|step| step.name == key.step));
+    if step.is_some_and(|step| step.saved_pod.is_some() && key.attempt <= step.attempt) {
+        return false;
+    }
     // A terminated pod is kept until its log is in the record.
     terminated || step.is_none_or(|step| step.attempt <= key.attempt)
 }

@@ -1,5 +1,6 @@
 //! Execution of a phase: groups of steps in order, with the timeout and retries of the phase.
 
+mod repetition;
 mod timeout;
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -146,6 +147,15 @@ pub(crate) fn advance(
         let mut has_result = false;
         for index in group.steps.clone() {
             let (step_plan, status) = (&plan.steps[index], &mut phase.steps[index]);
+            if group.independent {
+                repetition::restart_if_due(
+                    &section.step_input(plan, step_plan, None),
+                    status,
+                    tracked,
+                    section,
+                    context,
+                );
+            }
             let was_final = status.state.is_final();
             let could_start =
                 status.state == StepState::Waiting && is_due(step_plan, status, phase.started_at, section, context);
@@ -405,6 +415,9 @@ fn is_complete(group: &StepGroup, plan: &PhasePlan, steps: &[StepStatus]) -> boo
 
 fn finish(plan: &PhasePlan, phase: &mut PhaseStatus, outcome: Outcome, context: &Context<'_>) {
     for (step_plan, step) in plan.steps.iter().zip(&mut phase.steps) {
+        if step_plan.timing.is_some_and(|timing| timing.interval.is_some()) {
+            repetition::combine(step, context.now);
+        }
         step.tolerated = step.state == StepState::Failed && step_plan.continue_on_failure;
     }
     faults::report_missed_steps(plan, phase);

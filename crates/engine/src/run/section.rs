@@ -54,12 +54,14 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
             _ => Scope::new(),
         };
         advance_phases(plan, &mut section, &scope, status, context);
+        objects::continue_deletions(status, context);
     }
     let has_results = section.loads.is_some() || plan.loads.is_empty();
     if section.outcome.is_some() && has_results && ensure_record_stored(plan, &section, status, context) {
         totals::add_section(plan, section, status, context);
         return;
     }
+    super::claims::release_pods(plan, &mut section, status, context);
     status.current_section = Some(section);
 }
 

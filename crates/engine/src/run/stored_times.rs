@@ -64,6 +64,9 @@ fn correct_phase(plan: &PhasePlan, phase: &mut PhaseStatus, now: DateTime<Utc>) 
 fn correct_step(step_plan: &StepPlan, step: &mut StepStatus, now: DateTime<Utc>) {
     limit_all([&mut step.started_at, &mut step.running_at, &mut step.stop_requested_at, &mut step.blocked_at], now);
     limit_all([&mut step.due_at], now);
+    if let Some((repetitions, interval)) = step.repetitions.as_mut().zip(step_plan.timing.and_then(|it| it.interval)) {
+        limit_all([&mut repetitions.next_at], now + interval.as_chrono());
+    }
     if let Some(at) = &mut step.retry_at {
         let retry = step_plan.retry.as_ref().map_or(TimeDelta::zero(), |retry| retry.backoff.as_chrono());
         let pause = backoff(retry, step.failed_attempts).max(backoff(TimeDelta::seconds(1), step.lost_attempts));

@@ -210,3 +210,24 @@ fn aborted_attempt_sends_verdict_before_next_one() {
     world.advance_seconds(5);
     assert!(kinds(&world).contains(&RunFinished));
 }
+
+#[test]
+fn alerts_are_repeated_each_minute_until_they_end() {
+    let spec = json!({"cycles": 3, "cooldown": "150s"});
+    let mut webhook = world(spec.clone()).behavior("say", &[FAILS, SUCCEEDS]);
+    webhook.run_for(HOUR);
+    assert_eq!(webhook.repeated_alerts, []);
+
+    let mut world = world(spec).behavior("say", &[FAILS, SUCCEEDS]);
+    world.edit(json!({"notifications": {"secretName": "chat", "type": "Alertmanager"}}));
+    let start = world.now;
+    let finished = world.run_for(HOUR);
+    world.advance_seconds(130);
+    let repeated =
+        world.repeated_alerts.iter().map(|(at, alerts)| ((*at - start).num_seconds(), alerts[0].kind, alerts.len()));
+    let expected = [(62, CycleFailed, 1), (122, CycleFailed, 1), (366, RunFinished, 1), (426, RunFinished, 1)];
+    assert_eq!(repeated.collect::<Vec<_>>(), expected);
+    world.now += DAY;
+    assert_eq!((world.advance_seconds(1), world.repeated_alerts.len()), (finished, 4));
+    assert_eq!(world.next_decision().wake_at, None);
+}

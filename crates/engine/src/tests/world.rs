@@ -16,7 +16,7 @@ use crate::{Decision, decide};
 use soak_api::{
     Condition, RunState, SoakRun, SoakRunSpec,
     checkpoint::{
-        Failure, Notification, Outcome, OutputValue, RecordRef, RunPhase, SectionKind, StepState, StepStatus,
+        Failure, Notification, Outcome, OutputValue, RecordRef, RunPhase, SavedPod, SectionKind, StepState, StepStatus,
     },
     outages::Outages,
     status::condition,
@@ -124,6 +124,10 @@ pub struct World {
     pub receiver_available: bool,
     /// IDs of the accepted notifications in the memory of the operator.
     settled_notifications: Vec<String>,
+    /// Times at which alerts were repeated, with their notifications.
+    pub repeated_alerts: Vec<(DateTime<Utc>, Vec<Notification>)>,
+    /// Logs of pods in the memory of the operator.
+    saved_pods: BTreeMap<StepKey, SavedPod>,
     pub monitors: BTreeMap<String, MonitorObservation>,
     /// Workers that the loads have started, by their numbers.
     pub workers: BTreeMap<u32, Worker>,
@@ -183,6 +187,8 @@ impl World {
             notifications: Vec::new(),
             receiver_available: true,
             settled_notifications: Vec::new(),
+            repeated_alerts: Vec::new(),
+            saved_pods: BTreeMap::new(),
             monitors: BTreeMap::new(),
             workers: BTreeMap::new(),
             downtime: None,
@@ -307,6 +313,8 @@ impl World {
             monitors: self.monitors.clone(),
             workers: self.observe_workers(),
             settled_notifications: self.settled_notifications.clone(),
+            alerts_repeated_at: self.repeated_alerts.last().map(|(at, _)| *at),
+            saved_pods: self.saved_pods.clone(),
             pods: self
                 .pods
                 .iter()

@@ -11,7 +11,10 @@ use crate::{
         schema,
     },
 };
-use soak_api::{FailureInjectionSpec, SoakSchedule};
+use soak_api::{
+    FailureInjectionSpec, SoakSchedule,
+    spec::fault::{FaultBody, FaultLifetime},
+};
 use soak_limits::clock;
 use soak_plan::{PlanError, injection::InjectionPlan, permissions::Requirement, run::template, schedule::CronSchedule};
 
@@ -121,7 +124,24 @@ fn warnings(object: &Value, templates: &Templates) -> Vec<PlanError> {
     }
     let plan = plan_run(&spec, templates).ok().flatten();
     let all = plan.iter().flat_map(|(_, plan)| plan.criteria.warnings());
-    all.map(|it| PlanError::new(it.path.replacen("spec.", path, 1), &it.problem)).collect()
+    let thresholds = all.map(|it| PlanError::new(it.path.replacen("spec.", path, 1), &it.problem));
+    let run = object.pointer(&format!("/{}", path.trim_end_matches('.').replace('.', "/"))).unwrap_or(&Value::Null);
+    let faults = match object["kind"].as_str() {
+        Some("FailureInjection") => vec![("spec".to_owned(), run)],
+        _ => injections(path.trim_end_matches('.'), run),
+    };
+    thresholds.chain(faults.iter().filter_map(|(path, spec)| ignored_duration(path, spec))).collect()
+}
+
+/// Returns a warning if an injection has a `duration` that its fault ignores.
+fn ignored_duration(path: &str, spec: &Value) -> Option<PlanError> {
+    spec.get("duration")?;
+    let fault = serde_json::from_value::<FaultBody>(spec.clone()).ok()?.fault()?;
+    let problem = format!(
+        "this {} fault happens once and ignores the duration; remove it, and to repeat the fault, set `interval` in an entry of `injections`",
+        fault.kind()
+    );
+    (fault.lifetime() == FaultLifetime::Instant).then(|| PlanError::new(format!("{path}.duration"), problem))
 }
 
 /// Prints the warnings about a run to stderr.
@@ -234,6 +254,32 @@ mod tests {
                 lines(&format!("{{apiVersion: soak.dev/v1alpha1, kind: {kind}, metadata: {{name: a}}, spec: {spec}}}"));
             let warning = format!("{path}.criteria.checks[0].max: warning: 200 has no unit, so it means 200 seconds");
             assert!(found.contains(": valid") && found.contains(&warning), "{found}");
+        }
+    }
+
+    #[test]
+    fn ignored_duration_is_valid_with_warning() {
+        let run = "serviceAccountName: soak, cycles: 1, phases: [{name: p, steps: [{name: s, sleep: {duration: 1m}}]}]";
+        for (fault, has_warning) in [("podKill: {}", true), ("process: {signal: SIGSTOP}", false)] {
+            let fault = format!("target: {{name: a}}, {fault}, duration: 50s");
+            for (kind, spec, path) in [
+                ("FailureInjection", format!("serviceAccountName: soak, {fault}"), "spec"),
+                (
+                    "SoakRun",
+                    format!("{run}, injections: [{{name: k, phase: p, template: {{{fault}}}}}]"),
+                    "spec.injections[0].template",
+                ),
+            ] {
+                let found = lines(&format!(
+                    "{{apiVersion: soak.dev/v1alpha1, kind: {kind}, metadata: {{name: a}}, spec: {{{spec}}}}}"
+                ));
+                assert!(found.contains(": valid"), "{found}");
+                assert_eq!(
+                    found.contains(&format!("{path}.duration: warning: this podKill fault")),
+                    has_warning,
+                    "{found}"
+                );
+            }
         }
     }
 

@@ -3,9 +3,10 @@
 //! This folder may use the clients of clusters, for requests to Services.
 
 mod body;
+mod replicas;
 mod service;
 
-use std::time::Duration;
+use std::{net::SocketAddr, time::Duration};
 
 use hyper::body::{Body, Bytes};
 use reqwest::{
@@ -23,6 +24,7 @@ use soak_limits::{
 };
 
 use crate::networks::{HostError, Networks, TENANT_HEADER, TENANT_HEADER_VALUE};
+pub use replicas::send_to_each_address;
 pub use service::ServiceRequest;
 
 /// Maximum length of a URL in bytes. Errors quote parts of it.
@@ -39,6 +41,8 @@ pub struct Request {
     body: Option<String>,
     tls: soak_tls::Settings,
     follows_redirects: bool,
+    /// Allowed address of the host, which replaces the lookup of its name.
+    address: Option<SocketAddr>,
 }
 
 impl Request {
@@ -63,7 +67,7 @@ impl Request {
         }
         let (method, headers) = (parse_method(method)?, parse_headers(headers)?);
         let tls = soak_tls::Settings { authorities: authority, ..soak_tls::Settings::default() };
-        Ok(Self { url, method, headers, body, tls, follows_redirects: true })
+        Ok(Self { url, method, headers, body, tls, follows_redirects: true, address: None })
     }
 
     /// Returns the request with these certificates.
@@ -132,13 +136,10 @@ impl RequestFailure {
     }
 }
 
-fn http_client(
-    tls: &soak_tls::Settings,
-    follows_redirects: bool,
-    networks: &Networks,
-) -> Result<Client, RequestFailure> {
+fn http_client(request: &Request, networks: &Networks) -> Result<Client, RequestFailure> {
+    let Request { ref url, ref tls, follows_redirects, address, .. } = *request;
     let slot = networks.shared_client();
-    let is_shared = tls.is_default() && follows_redirects;
+    let is_shared = tls.is_default() && follows_redirects && address.is_none();
     if let (true, Some(client)) = (is_shared, slot.get()) {
         return Ok(client.clone());
     }
@@ -158,6 +159,7 @@ fn http_client(
             let networks = networks.clone();
             move |attempt| if follows_redirects { check_redirect(attempt, &networks) } else { attempt.stop() }
         }));
+    let builder = url.domain().zip(address).into_iter().fold(builder, |it, (host, address)| it.resolve(host, address));
     let builder =
         with_access(builder, tls, networks).map_err(|problem| RequestFailure::permanent(Reason::Invalid, problem))?;
     let client = builder.build().map_err(|error| {
@@ -226,11 +228,11 @@ fn check_redirect(attempt: redirect::Attempt<'_>, networks: &Networks) -> redire
 /// ends, see [`memory::reserve`](soak_limits::memory::reserve).
 pub async fn send(request: &Request, networks: &Networks) -> Result<Value, RequestFailure> {
     request.check_host(networks)?;
-    let Request { url, method, headers, body, tls, follows_redirects } = request;
+    let Request { url, method, headers, body, tls, .. } = request;
     let _memory = reserve_memory(headers, &[Some(url.as_str()), body.as_deref()], tls.bytes())?;
     // A new client has a copy of all public certificate authorities, so it is created after the wait.
     let _permit = acquire_permit().await;
-    let client = http_client(tls, *follows_redirects, networks)?;
+    let client = http_client(request, networks)?;
     let mut request = client.request(method.clone(), url.clone()).headers(headers.clone());
     if let Some(body) = body {
         request = request.body(body.clone());

@@ -44,6 +44,8 @@ pub enum Effect {
         /// Name of the cluster. Empty for the operator's cluster.
         cluster: String,
     },
+    /// Read what the record needs from the pod of this finished step attempt, so that the pod can be deleted early.
+    SavePod(StepKey),
     /// Delete a pod whose step is recorded, or that is no longer needed.
     DeletePod {
         name: String,
@@ -77,6 +79,8 @@ pub enum Effect {
     EmitEvent(ObjectEvent),
     /// Send a notification to the server in `spec.notifications`.
     Notify(Notification),
+    /// Send these notifications again, because Alertmanager forgets its alerts when it restarts.
+    RepeatAlerts(Vec<Notification>),
     /// Delete the run after `spec.ttlAfterFinished`.
     DeleteRun,
 }

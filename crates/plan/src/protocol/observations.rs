@@ -8,7 +8,7 @@ use crate::monitor::MonitorObservation;
 use soak_analysis::load::Tick;
 use soak_api::{
     Reason,
-    checkpoint::{BaselineData, FailedPods, Failure, OutputValue, RecordRef, SectionKind, is_same_cluster},
+    checkpoint::{BaselineData, FailedPods, Failure, OutputValue, RecordRef, SavedPod, SectionKind, is_same_cluster},
     outages::Outages,
 };
 
@@ -245,6 +245,10 @@ pub struct Observations {
     pub workers: BTreeMap<u32, WorkerObservation>,
     /// IDs of the notifications that the receiver has accepted or rejected.
     pub settled_notifications: Vec<String>,
+    /// Time at which this process last finished [`Effect::RepeatAlerts`](crate::Effect::RepeatAlerts).
+    pub alerts_repeated_at: Option<DateTime<Utc>>,
+    /// Results of [`Effect::SavePod`](crate::Effect::SavePod) that the status doesn't have yet.
+    pub saved_pods: BTreeMap<StepKey, SavedPod>,
     /// Pods of the run. Empty while the watch is not up to date.
     pub pods: Vec<PodObservation>,
 }

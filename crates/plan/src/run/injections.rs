@@ -14,6 +14,9 @@ use soak_api::{
 };
 use soak_expr::Scope;
 
+/// Each repetition creates an object and writes the status several times.
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Adds each injection to its phase. An injection can refer to all steps and phases, even if they have not run yet.
 ///
 /// Returns an error if the phase doesn't exist, or if one of its steps has the same name.
@@ -28,6 +31,7 @@ pub(super) fn add(
             when,
             phase: phase_name,
             initial_delay,
+            interval,
             cycle_interval,
             probability,
             cluster,
@@ -49,10 +53,15 @@ pub(super) fn add(
         let inject = InjectStep { cluster: cluster.clone(), template: template.clone() };
         let body = StepBody { when: when.clone(), inject: Some(Box::new(inject)), ..StepBody::default() };
         let probability = parse_fraction(probability.as_deref(), &format!("{path}.probability"))?.unwrap_or(1.0);
+        if interval.is_some_and(|interval| interval < MIN_INTERVAL) {
+            let problem = format!("must be at least {MIN_INTERVAL}; to inject the fault once, remove the field");
+            return Err(PlanError::new(format!("{path}.interval"), problem));
+        }
         let timing = InjectionTiming {
             cycle_interval: cycle_interval.unwrap_or(1),
             probability,
             initial_delay: initial_delay.unwrap_or(Duration::ZERO),
+            interval: *interval,
         };
         let mut step = step::parse_step(name.clone(), true, &body, &path, names)?;
         step.timing = Some(timing);

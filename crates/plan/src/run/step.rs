@@ -32,6 +32,8 @@ pub struct InjectionTiming {
     /// Probability that the injection runs in such a cycle, from 0 to 1.
     pub probability: f64,
     pub initial_delay: Duration,
+    /// Time between the starts of two injections in a phase.
+    pub interval: Option<Duration>,
 }
 
 impl InjectionTiming {
@@ -96,6 +98,17 @@ impl StepPlan {
     /// Returns whether an exit code of the step's container means success.
     pub fn accepts(&self, exit_code: i32) -> bool {
         exit_code == 0 || matches!(&self.action, Action::Pod(pod) if pod.accepted_exit_codes.contains(&exit_code))
+    }
+
+    /// Returns whether the step runs pods that mount a `PersistentVolumeClaim`.
+    pub fn mounts_claim(&self) -> bool {
+        let template = match &self.action {
+            Action::Pod(pod) => pod.template.as_ref(),
+            Action::Job(job) => job.spec.get("template"),
+            _ => None,
+        };
+        let volumes = template.and_then(|template| template["spec"]["volumes"].as_array());
+        volumes.into_iter().flatten().any(|volume| volume.get("persistentVolumeClaim").is_some())
     }
 
     /// Returns the duration of a `load` step, if its spec determines it.

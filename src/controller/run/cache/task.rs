@@ -1,7 +1,11 @@
 //! Asynchronous tasks of a run and their results.
 
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+
 use soak_actions::steps::StepHandle;
-use soak_api::checkpoint::{RecordRef, SectionKind};
+use soak_api::checkpoint::{RecordRef, SavedPod, SectionKind};
 use soak_plan::{
     MutexObservation, RecordObservation, StepKey, StepObservation, Validation,
     protocol::observations::MAX_OBSERVED_MESSAGE,
@@ -22,6 +26,8 @@ pub enum Task {
     Stop(StepKey),
     /// Stop the containers of the pod with this UID.
     StopPod(String),
+    /// Read the log of a pod that is deleted early.
+    SavePod(StepKey),
     /// Delete the pod with this UID.
     DeletePod(String),
     /// Delete a tracked object.
@@ -42,6 +48,8 @@ pub enum Task {
     Summary,
     /// Send the notification with this ID.
     Notify(String),
+    /// Send the active alerts again.
+    RepeatAlerts,
     /// Delete the run.
     DeleteRun,
 }
@@ -54,6 +62,8 @@ pub enum TaskResult {
     Done,
     /// The task failed. The operator retries it with a growing delay.
     Retry,
+    /// Like `Retry`, but the server has asked for at least this delay.
+    RetryAfter(Duration),
     /// The request was accepted and takes some time, or the cluster does not respond. The operator checks again after a
     /// few seconds.
     Pending(TaskOutput),
@@ -87,6 +97,10 @@ pub enum TaskOutput {
     ObjectNotDeleted(String, String),
     /// The receiver has accepted or rejected the notification with this ID.
     NotificationSettled(String),
+    /// The active alerts were sent again at this time.
+    AlertsRepeated(DateTime<Utc>),
+    /// Data for the record from the pod of a step attempt.
+    SavedPod(Box<(StepKey, SavedPod)>),
 }
 
 impl TaskOutput {

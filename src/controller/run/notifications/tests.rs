@@ -190,10 +190,10 @@ async fn alertmanager_alert_ends_with_recovery() {
     let (_, recovered) = parse(&requests.recv().await.unwrap());
     let labels = json!({"alertname": "SoakCycleFailed", "severity": "warning", "namespace": "team-a", "run": "shop"});
     assert_eq!((&failed[0]["labels"], &recovered[0]["labels"]), (&labels, &labels));
-    assert_eq!(
-        (&failed[0]["startsAt"], &failed[0]["endsAt"]),
-        (&json!("2027-01-15T08:00:00.000Z"), &json!("2027-01-16T08:00:00.000Z"))
-    );
+    assert_eq!(failed[0]["startsAt"], "2027-01-15T08:00:00.000Z");
+    let end: DateTime<Utc> = serde_json::from_value(failed[0]["endsAt"].clone()).unwrap();
+    let sent_at = clock::now().max(notification(NotificationKind::CycleFailed).at);
+    assert!(sent_at < end && end <= sent_at + TimeDelta::minutes(5), "{end}");
     assert_eq!(recovered[0]["endsAt"], "2027-01-15T08:00:00.000Z");
     assert!(failed[0]["annotations"]["description"].as_str().unwrap().contains("Reproduce: "), "{failed}");
 }
@@ -207,6 +207,7 @@ async fn failed_request_is_repeated_unless_content_is_rejected() {
         (respond("302 Found", &format!("Location: {target}\r\n"), ""), false),
         (respond("307 Temporary Redirect", "Location: /other\r\n", ""), false),
         (respond("400 Bad Request", "", "invalid_payload"), true),
+        (respond("410 Gone", "", ""), true),
     ] {
         let (url, mut requests) = server(response.clone()).await;
         let operator = operator(&[("url", url.as_str())], Networks::allow_all()).await;
@@ -249,4 +250,18 @@ async fn invalid_secret_is_found_before_run_starts() {
         }
     }
     assert!(requests.try_recv().is_err(), "the validation sends no requests to the receiver");
+}
+
+#[tokio::test]
+async fn server_sets_delay_of_next_attempt() {
+    let (url, _requests) = server(respond("429 Too Many Requests", "Retry-After: 120\r\n", "")).await;
+    let operator = operator(&[("url", url.as_str())], Networks::allow_all()).await;
+    let result = send_failure(&operator, &run(&json!({"secretName": "chat"}))).await;
+    assert!(matches!(result, TaskResult::RetryAfter(delay) if delay.as_secs() == 120));
+    let now = notification(NotificationKind::CycleFailed).at;
+    for (value, seconds) in
+        [("Fri, 15 Jan 2027 08:00:30 GMT", Some(30)), ("99999999999", Some(3_600)), ("-1", None), ("soon", None)]
+    {
+        assert_eq!(parse_retry_after(value, now), seconds.map(Duration::from_secs), "{value}");
+    }
 }

@@ -68,7 +68,8 @@ pub async fn collect(
         let cluster = clusters.get_by_identity(step.cluster.as_deref().unwrap_or_default(), &step.cluster_id).ok()?;
         Some(LogSource {
             cluster,
-            pod: step.pod.clone()?,
+            // The pod of a saved log no longer exists, but its upload may not have finished.
+            pod: step.pod.clone().filter(|pod| step.saved_pod.is_none() || cache.streams.contains(pod))?,
             file: streams::file_name(part, phase, &step.name, step.attempt),
             period: step.running_at.zip(step.finished_at),
         })

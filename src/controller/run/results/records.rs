@@ -17,7 +17,7 @@ use crate::controller::run::{
 };
 use soak_api::{
     RunState,
-    checkpoint::{self, PendingRecord},
+    checkpoint::{self, PendingRecord, SavedPod, StepKey},
     names::event,
     records::{CycleRecord, Environment, RunRef, SnapshotTrigger},
     text,
@@ -30,6 +30,8 @@ use soak_store::{ConfigMapRecord, ObjectStoreClient, RecordPart, StoreError, Sto
 const ATTACHMENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum time for which the deletion of old logs and artifacts delays the next section.
 const DELETION_TIMEOUT: Duration = Duration::from_mins(1);
+/// Maximum length of the log of a pod that is deleted early, in bytes. The status holds it until the record is stored.
+const SAVED_LOG_BYTES: usize = 8 << 10;
 
 pub async fn object_store(task_ctx: &TaskContext) -> Result<Option<Arc<ObjectStoreClient>>, StoreError> {
     task_ctx.ctx.stores.object_store(task_ctx.ctx.controller.clusters.operator_cluster(), &task_ctx.run).await
@@ -56,6 +58,31 @@ pub async fn store_record(task_ctx: &TaskContext) -> TaskResult {
         limit_step_files(task_ctx, objects, Some(key.into())).await;
     }
     task_result(observation, |observation| TaskOutput::Record(key, observation))
+}
+
+/// Reads what the record needs from the pod of a finished step. Its whole log and its artifacts go to the object store.
+pub async fn save_pod(task_ctx: &TaskContext, key: StepKey) -> TaskResult {
+    let status = task_ctx.run.status.clone().unwrap_or_default();
+    let Some(mut section) = status.current_section.clone() else { return TaskResult::Done };
+    for phase in &mut section.phases {
+        phase.steps.retain(|step| phase.name == key.phase && step.name == key.step);
+    }
+    let (objects, run) = (object_store(task_ctx).await.ok().flatten(), run_ref(task_ctx, &status));
+    let mut logs = logs::collect(task_ctx, &section, objects.as_deref().map(|objects| (objects, &run))).await;
+    if logs.is_err() {
+        // The upload continues in the background, as for a record that waits in a ConfigMap.
+        logs = logs::collect(task_ctx, &section, None).await;
+    }
+    if artifacts::collect(task_ctx, &section, false).await.is_err() {
+        return TaskResult::Retry;
+    }
+    let log = logs.unwrap_or_default().into_values().next().map(|mut log| {
+        log.truncated |= log.text.len() > SAVED_LOG_BYTES;
+        log.text = text::tail(&log.text, SAVED_LOG_BYTES).to_owned();
+        log
+    });
+    let container = logs::containers(task_ctx, &section).await.into_values().next();
+    TaskResult::Reported(TaskOutput::SavedPod(Box::new((key, SavedPod { log, container }))))
 }
 
 /// Deletes the logs and artifacts that exceed `maxBytesPerRun`. While the size of the earlier files is known and there is enough space, only

@@ -30,6 +30,10 @@ impl InjectStep {
     pub const REVERTED_AT: &str = "revertedAt";
     /// Name of the output that says whether the condition in `effect` became true.
     pub const HAD_EFFECT: &str = "hadEffect";
+    /// Name of the output with the time from the start to the end of the fault.
+    pub const ACTIVE_SECONDS: &str = "activeSeconds";
+    /// Name of the output with the number of faults that an entry with an `interval` has injected.
+    pub const INJECTIONS: &str = "injections";
 
     /// Returns the manifest of the injection without its name.
     pub fn manifest(&self) -> Value {

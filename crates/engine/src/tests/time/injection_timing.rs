@@ -117,7 +117,7 @@ fn fault_that_is_not_reverted_counts_as_injected() {
 #[test]
 fn injection_probability_is_reproducible_with_seed() {
     let opened = |seed: u64, probability: f64| {
-        let gate = InjectionTiming { cycle_interval: 1, probability, initial_delay: Duration::ZERO };
+        let gate = InjectionTiming { cycle_interval: 1, probability, initial_delay: Duration::ZERO, interval: None };
         (1..=1_000).filter(|cycle| gate.is_due(seed, *cycle, "fault")).collect::<Vec<u32>>()
     };
     assert_eq!((opened(7, 0.0).len(), opened(7, 1.0).len()), (0, 1_000));

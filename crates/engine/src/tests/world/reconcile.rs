@@ -8,7 +8,7 @@ use super::{Pod, SUCCEEDS, World, live_attempts, pod_name};
 use crate::{Decision, decide};
 use soak_api::{
     RunState,
-    checkpoint::{Outcome, OutputValue, SectionKind, StepStatus},
+    checkpoint::{Outcome, OutputValue, SavedPod, SectionKind, StepStatus},
     names::FINALIZER,
     spec::{cluster::RoleSwapPolicy, step::StartBehavior},
 };
@@ -99,6 +99,7 @@ impl World {
         self.monitors.clear();
         self.workers.values_mut().for_each(|worker| worker.is_followed = false);
         self.settled_notifications.clear();
+        self.saved_pods.clear();
         self.mutex_requested = false;
     }
 
@@ -143,7 +144,11 @@ impl World {
             Effect::DeleteObject(object) => {
                 self.requested_deletions.push(object.name.clone());
                 let object_name = object_key(&object);
+                let mounts_claim = |key: &StepKey| {
+                    self.plan().step(key.section, &key.phase, &key.step).is_some_and(|step| step.mounts_claim())
+                };
                 if self.blocks_deletions
+                    || object.is_claim() && self.pods.values().any(|pod| mounts_claim(&pod.key))
                     || self.is_unreachable(&object.cluster)
                     || !self.observe().refers_to_cluster(&object.cluster, &object.cluster_id)
                     || self.deleted_objects.contains(&object_name)
@@ -195,6 +200,14 @@ impl World {
                 }
                 self.settled_notifications.push(notification.id.clone());
                 self.notifications.push(notification);
+            }
+            Effect::RepeatAlerts(alerts) => self.repeated_alerts.push((self.now, alerts)),
+            Effect::SavePod(key) => {
+                assert!(
+                    self.pods.contains_key(&pod_name(&key)),
+                    "the pod of {key:?} was deleted before its log was saved"
+                );
+                self.saved_pods.insert(key, SavedPod::default());
             }
             Effect::RunWorker(number) => self.run_worker(number),
             Effect::StopWorker(number) => return self.stop_worker(number),

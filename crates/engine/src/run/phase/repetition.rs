@@ -1,0 +1,93 @@
+//! Entries of `injections` that repeat at an interval. Each repetition is a new attempt of the same step. When the phase ends, the step
+//! describes all of them as one fault, from the first injection to the end of the last one.
+
+use chrono::{DateTime, Utc};
+
+use crate::{
+    Context, SectionContext,
+    run::{objects, step::StepInput},
+};
+use soak_api::{
+    Reason,
+    checkpoint::{OutputValue, Repetitions, StepState, StepStatus, TrackedObject},
+    spec::step::InjectStep,
+};
+
+/// Resets a finished injection when its next repetition is due, and deletes its objects.
+pub(super) fn restart_if_due(
+    input: &StepInput<'_>,
+    step: &mut StepStatus,
+    tracked: &mut [TrackedObject],
+    section: &SectionContext<'_>,
+    context: &mut Context<'_>,
+) {
+    let Some((timing, interval)) = input.plan.timing.and_then(|timing| Some((timing, timing.interval?))) else {
+        return;
+    };
+    if !matches!(step.state, StepState::Succeeded | StepState::Skipped)
+        || !timing.is_due(soak_plan::seed(context.run), section.key.cycle, &input.plan.path)
+    {
+        return;
+    }
+    let due_at = step.started_at.unwrap_or(context.now) + interval.as_chrono();
+    let due_at = *step.repetitions.get_or_insert_default().next_at.get_or_insert(due_at);
+    if section.suspended || !context.has_reached(due_at) {
+        return;
+    }
+    objects::start_deletion_of_attempts(&input.key, step.attempt, tracked, context);
+    let mut repetitions = step.repetitions.take().unwrap_or_default();
+    repetitions.next_at = None;
+    add(step, &mut repetitions);
+    let name = std::mem::take(&mut step.name);
+    *step = StepStatus { name, attempt: step.attempt, repetitions: Some(repetitions), ..StepStatus::default() };
+}
+
+/// Replaces the result of the last repetition with that of all repetitions. A failed step keeps the times of the fault that failed.
+pub(super) fn combine(step: &mut StepStatus, now: DateTime<Utc>) {
+    let mut repetitions = step.repetitions.take().unwrap_or_default();
+    let has_earlier_fault = repetitions.started_at.is_some();
+    if has_earlier_fault && step.stop_requested_at.is_some() {
+        // The end of the phase can come before the effect.
+        step.outputs.remove(InjectStep::HAD_EFFECT);
+    }
+    add(step, &mut repetitions);
+    if step.state == StepState::Failed {
+        return step.outputs.extend(repetitions.outputs.remove_entry(InjectStep::INJECTIONS));
+    }
+    if repetitions.started_at.is_none() {
+        return;
+    }
+    if step.state == StepState::Skipped {
+        (step.state, step.reason, step.message) = (StepState::Succeeded, Reason::None, String::new());
+    }
+    (step.started_at, step.outputs) = (repetitions.started_at, repetitions.outputs);
+    step.running_at = step.fault().map(|fault| fault.injected_at);
+    step.finished_at.get_or_insert(now);
+    step.has_started |= has_earlier_fault;
+}
+
+/// Adds the fault of the current attempt, if it has one. The worst recovery and a missing effect win.
+fn add(step: &StepStatus, repetitions: &mut Repetitions) {
+    let Some(fault) = step.fault() else { return };
+    repetitions.started_at = repetitions.started_at.or(step.started_at);
+    let number = |name| step.outputs.get(name).and_then(OutputValue::as_number);
+    let elapsed = step.failed_at().map_or(0.0, |end| (end - fault.injected_at).as_seconds_f64());
+    repetitions.longest_seconds =
+        repetitions.longest_seconds.max(number(InjectStep::TIME_TO_RECOVER).unwrap_or(elapsed));
+
+    let outputs = &mut repetitions.outputs;
+    let first = outputs.get(InjectStep::INJECTED_AT).and_then(OutputValue::as_time).unwrap_or(fault.injected_at);
+    let had_no_effect = outputs.get(InjectStep::HAD_EFFECT) == Some(&OutputValue::Bool(false));
+    let count = if let Some(OutputValue::Integer(count)) = outputs.get(InjectStep::INJECTIONS) { *count } else { 0 };
+    let active = (fault.injected_at - first).as_seconds_f64() + number(InjectStep::ACTIVE_SECONDS).unwrap_or(0.0);
+    outputs.extend(step.outputs.clone());
+    outputs.insert(InjectStep::INJECTIONS.into(), OutputValue::Integer(count + 1));
+    outputs.insert(InjectStep::INJECTED_AT.into(), OutputValue::Text(first.to_rfc3339()));
+    outputs.insert(InjectStep::ACTIVE_SECONDS.into(), OutputValue::Number(active));
+    if had_no_effect {
+        outputs.insert(InjectStep::HAD_EFFECT.into(), OutputValue::Bool(false));
+    }
+    if let Some(recovery) = outputs.get_mut(InjectStep::TIME_TO_RECOVER) {
+        *recovery = OutputValue::Number(repetitions.longest_seconds);
+    }
+}
