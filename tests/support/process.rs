@@ -13,7 +13,12 @@ impl Server {
     /// Starts the program that a variable names.
     pub fn start(variable: &str, configure: impl FnOnce(&mut Command) -> &mut Command) -> Self {
         let program = env::var_os(variable).unwrap_or_else(|| panic!("{variable} is not set: use `cargo xtask test`"));
-        Self(configure(&mut Command::new(program)).spawn().unwrap())
+        Self::spawn(configure(&mut Command::new(program)))
+    }
+
+    /// Starts any command.
+    pub fn spawn(command: &mut Command) -> Self {
+        Self(command.spawn().unwrap())
     }
 }
 

@@ -1,28 +1,17 @@
 //! The canary gate, with the controller of Argo Rollouts.
 
-use std::{env, fs, path::PathBuf, process::Command};
+use std::{env, fs, path::PathBuf};
 
 use kube::api::ListParams;
 use serde_json::{Value, json};
 
+use super::{kubectl, wait_for_crds};
 use crate::support::{
     Namespace, Operator, kubeconfig, operator_image,
     process::{Server, free_port},
     wait_for,
 };
 use soak_api::checkpoint::RunPhase;
-
-fn kubectl(namespace: &Namespace, arguments: &[&str]) -> String {
-    let mut command = Command::new(env::var_os("SOAK_TEST_KUBECTL").unwrap());
-    let output = command
-        .args(arguments)
-        .args(["--namespace", &namespace.name])
-        .env("KUBECONFIG", kubeconfig())
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
-}
 
 /// Returns the blocks of YAML in the guide: the template, and the strategy of the Rollout.
 fn guide() -> [Value; 2] {
@@ -63,7 +52,7 @@ async fn release(namespace: &Namespace, directives: &str) -> Value {
 async fn good_canary_is_promoted_and_bad_one_is_rolled_back() {
     let namespace = Namespace::create("canary").await;
     kubectl(&namespace, &["apply", "--server-side", "--kustomize", &env::var("SOAK_TEST_ARGO_ROLLOUTS_CRDS").unwrap()]);
-    kubectl(&namespace, &["wait", "--for=condition=Established", "crd", "--all"]);
+    wait_for_crds(&namespace).await;
     let analysis = include_str!("../../../integrations/argo-rollouts/analysis.yaml");
     let file = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("{}.yaml", namespace.name));
     fs::write(&file, analysis.replace("registry.k8s.io/kubectl:v1.34.3", "localhost/kubectl:1")).unwrap();

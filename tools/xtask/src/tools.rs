@@ -48,6 +48,10 @@ const TOOLS: &[Tool] = &[
     tool("helm", "helm", "helm.sh/helm/v4/cmd/helm"),
     tool("otelcol", "otelcol", "."),
     tool("rollouts-controller", "argo-rollouts", "github.com/argoproj/argo-rollouts/cmd/rollouts-controller"),
+    tool("source-controller", "flux", "github.com/fluxcd/source-controller"),
+    tool("kustomize-controller", "flux", "github.com/fluxcd/kustomize-controller"),
+    tool("metrics-server", "metrics-server", "sigs.k8s.io/metrics-server/cmd/metrics-server"),
+    tool("kube-router", "kube-router", "github.com/cloudnativelabs/kube-router/v2/cmd/kube-router"),
     tool("vegeta", "vegeta", "github.com/tsenart/vegeta/v12"),
     tool("versitygw", "versitygw", "github.com/versity/versitygw/cmd/versitygw"),
     tool("toxiproxy-server", "toxiproxy", "github.com/Shopify/toxiproxy/v2/cmd/server"),
@@ -280,14 +284,14 @@ pub fn prometheus() -> Result<PathBuf> {
     debian_server("prometheus", "usr/bin/prometheus")
 }
 
-/// Returns the directory with the CRDs of Argo Rollouts.
-pub fn argo_rollouts_crds() -> Result<PathBuf> {
+/// Returns the directory with the source of a Go module that `tools/xtask/go/WRAPPER/go.mod` requires.
+pub fn module_source(wrapper: &str, module: &str) -> Result<PathBuf> {
     let mut go = Command::new("go");
-    go.args(["list", "-m", "-f={{.Dir}}", "github.com/argoproj/argo-rollouts"]);
-    let directory = workspace::root().join("tools/xtask/go/argo-rollouts");
+    go.args(["list", "-m", "-f={{.Dir}}", module]);
+    let directory = workspace::root().join("tools/xtask/go").join(wrapper);
     download(&directory)?;
     let output = go.current_dir(directory).output().context("failed to start go; install Go 1.26")?;
-    Ok(Path::new(String::from_utf8(output.stdout)?.trim()).join("manifests/crds"))
+    Ok(String::from_utf8(output.stdout)?.trim().into())
 }
 
 /// Returns the path of nginx.

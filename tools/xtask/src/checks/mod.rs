@@ -2,6 +2,8 @@
 
 pub(crate) mod audit;
 pub(crate) mod faults;
+mod installation;
+mod integrations;
 pub(crate) mod linters;
 pub(crate) mod suite;
 pub(crate) mod text;

@@ -14,14 +14,11 @@ use serde_json::{Value, json};
 
 use crate::{
     bench,
-    checks::{audit, faults, linters, text},
+    checks::{audit, faults, installation, integrations, linters, text},
     cluster::{self, Running},
     examples::{ci_soak, hub_switchover, raft, web_service},
     generate,
-    images::{
-        image::{self, ImageSpec},
-        load_images, operator_image, toxiproxy,
-    },
+    images::{load_images, operator_image, toxiproxy},
     tools, workspace,
 };
 
@@ -30,6 +27,12 @@ const CLUSTER: &str = "test";
 /// Cluster for the example web-service, whose measurements need the whole machine.
 const WEB_SERVICE_CLUSTER: &str = "service";
 const RAFT_CLUSTER: &str = "raft";
+/// Cluster for the chart, whose operator and CRDs affect all namespaces.
+const CHART_CLUSTER: &str = "chart";
+/// Cluster for the integrations, which add an API and a firewall.
+const INTEGRATIONS_CLUSTER: &str = "addons";
+/// Versions of Kubernetes on conda-forge on which `--all` tests the chart: the oldest supported one, and the last one without streaming lists.
+const OLDER_KUBERNETES: [&str; 2] = ["1.30.3", "1.33.4"];
 /// Cluster for the fault campaign.
 const CAMPAIGN_CLUSTER: &str = "faulty";
 /// Long tests, which mostly wait. They run at the same time as the others.
@@ -56,10 +59,12 @@ enum Group {
     Cluster,
     /// Waits that follow a write of the same run, with delayed watch events. The last line is JSON.
     Consistency,
-    /// Argo Rollouts and the OpenTelemetry Collector, which take minutes to build. Without a group, only `--all` includes them.
+    /// Alertmanager, Argo Rollouts, Flux, kube-router, metrics-server and the OpenTelemetry Collector, which take minutes to build. Without a group, only `--all` includes them.
     Integrations,
     /// Installation by the chart.
     Chart,
+    /// The packaged chart, and the plugin from the last commit, outside of the checkout. Without a group, only `--all` includes it.
+    Installation,
     /// Attacks by hostile tenants and servers. The last line is JSON.
     Hostile,
     /// The fault campaign. The last line is JSON.
@@ -77,7 +82,7 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the examples ci-soak, hub-switchover, raft-resilience and web-service, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the integrations, the installation, the chart on older versions of Kubernetes, the examples ci-soak, hub-switchover, raft-resilience and web-service, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
     pub all: bool,
 }
@@ -102,10 +107,11 @@ pub fn run(options: &Options) -> Result<()> {
             println!("{}", last_json("cluster", "consistency::", &environment(cluster)?)?);
             Ok(())
         }),
-        Some(Group::Integrations) => with_cluster(CLUSTER, options, |cluster| integrations(cluster, filter)),
-        Some(Group::Chart) => with_cluster(CLUSTER, options, |cluster| {
-            run_tests("install", &filter.into_iter().collect::<Vec<_>>(), &environment(cluster)?)
-        }),
+        Some(Group::Integrations) => {
+            with_cluster(INTEGRATIONS_CLUSTER, options, |cluster| integrations(cluster, filter))
+        }
+        Some(Group::Chart) => with_cluster(CHART_CLUSTER, options, |cluster| chart(cluster, filter)),
+        Some(Group::Installation) => install_on_new_cluster(options),
         Some(Group::Hostile) => with_cluster(CLUSTER, options, |cluster| hostile(filter, &environment(cluster)?)),
         Some(Group::Faults) => campaign(options),
     }
@@ -136,13 +142,15 @@ fn all(options: &Options) -> Result<()> {
         part("tests on a cluster", || on_cluster(&environment))?;
         part("attacks", || hostile(None, &environment))?;
         if options.all {
-            part("integrations", || integrations(cluster, None))?;
             part("CI soak", || ci_soak::run(cluster, None, None))?;
         }
         // The operator of the chart watches all namespaces, so no other test can run at the same time.
         part("chart", || run_tests("install", &[], &environment))
     })?;
     if options.all {
+        with_cluster(INTEGRATIONS_CLUSTER, options, |cluster| part("integrations", || integrations(cluster, None)))?;
+        OLDER_KUBERNETES.into_iter().try_for_each(chart_on)?;
+        install_on_new_cluster(options)?;
         let switchover = part("hub switchover", || {
             for scenario in [None, Some("all".to_owned())] {
                 let options = hub_switchover::Options { fast: true, cycles: 20, resume: false, scenario };
@@ -211,16 +219,31 @@ fn manifests(filter: Option<&str>) -> Result<()> {
     })
 }
 
+fn chart(cluster: &Running, filter: Option<&str>) -> Result<()> {
+    cluster.load_image(&operator_image::for_tests()?)?;
+    let environment = [
+        ("SOAK_TEST_HELM", text(&tools::path("helm")?)),
+        ("SOAK_TEST_IMAGE", operator_image::REFERENCE.into()),
+        ("SOAK_TEST_KUBECONFIG", text(&cluster.kubeconfig)),
+    ];
+    run_tests("install", &filter.into_iter().collect::<Vec<_>>(), &environment)
+}
+
+/// Tests the chart in another process, because a process uses only one version of Kubernetes.
+fn chart_on(version: &str) -> Result<()> {
+    // A cluster that was kept can have another version.
+    cluster::down(CHART_CLUSTER)?;
+    let arguments = ["xtask", "--kubernetes", version, "test", "chart"];
+    part(&format!("chart on Kubernetes {version}"), || workspace::run("cargo", &arguments, &[]))
+}
+
+fn install_on_new_cluster(options: &Options) -> Result<()> {
+    cluster::down(CHART_CLUSTER)?;
+    with_cluster(CHART_CLUSTER, options, |cluster| part("installation", || installation::run(cluster)))
+}
+
 fn integrations(cluster: &Running, filter: Option<&str>) -> Result<()> {
-    let kubectl = ImageSpec::new("localhost/kubectl:1").file(&cluster.kubectl, "bin/kubectl", 0o755);
-    // The kubectl of conda-forge needs the loader of libraries, but `ldd` doesn't list it.
-    cluster.load_image(&image::build(&kubectl.libraries(Path::new("/bin/sh"))?)?)?;
-    let mut environment = environment(cluster)?;
-    environment.extend([
-        ("SOAK_TEST_ARGO_ROLLOUTS", text(&tools::path("rollouts-controller")?)),
-        ("SOAK_TEST_ARGO_ROLLOUTS_CRDS", text(&tools::argo_rollouts_crds()?)),
-        ("SOAK_TEST_OTELCOL", text(&tools::path("otelcol")?)),
-    ]);
+    let environment = [environment(cluster)?, integrations::prepare(cluster)?].concat();
     run_tests("cluster", &["--ignored", &format!("integrations::{}", filter.unwrap_or_default())], &environment)
 }
 

@@ -55,6 +55,13 @@ pub fn start(layout: &Layout, bin: &Path, path: &str) -> Result<()> {
         format!("--kubelet-client-certificate={directory}/pki/kubelet-client.crt"),
         format!("--kubelet-client-key={directory}/pki/kubelet-client.key"),
         "--kubelet-preferred-address-types=InternalIP".into(),
+        // Servers of further APIs, such as metrics-server, trust the user names that the API server forwards.
+        format!("--proxy-client-cert-file={directory}/pki/front-proxy.crt"),
+        format!("--proxy-client-key-file={directory}/pki/front-proxy.key"),
+        format!("--requestheader-client-ca-file={directory}/pki/front-proxy.crt"),
+        "--requestheader-username-headers=X-Remote-User".into(),
+        "--requestheader-group-headers=X-Remote-Group".into(),
+        "--requestheader-extra-headers-prefix=X-Remote-Extra-".into(),
         // Benchmarks exceed the default limits.
         "--max-requests-inflight=3000".into(),
         "--max-mutating-requests-inflight=1000".into(),

@@ -55,6 +55,11 @@ impl Running {
         self.layout.path("volumes")
     }
 
+    /// Returns the path of the network namespace of the node.
+    pub fn network(&self) -> PathBuf {
+        Path::new("/run/netns").join(self.layout.netns())
+    }
+
     /// Loads an image from an OCI archive into the cluster.
     ///
     /// # Errors

@@ -67,6 +67,11 @@ fn create(layout: &Layout, directory: &Path) -> Result<()> {
     for (file, name, organization) in USERS {
         write_certificate(directory, file, name, organization, Vec::new(), &issuer)?;
     }
+    // The API server is the only client that forwards users, so its certificate for this is its own authority.
+    let (mut proxy, proxy_key) = (CertificateParams::default(), KeyPair::generate()?);
+    proxy.distinguished_name.push(DnType::CommonName, "front-proxy");
+    write(directory, "front-proxy.crt", &proxy.self_signed(&proxy_key)?.pem())?;
+    write(directory, "front-proxy.key", &proxy_key.serialize_pem())?;
     // Key for tokens of service accounts. kube-apiserver needs the public key in a separate file.
     let tokens = KeyPair::generate()?;
     write(directory, "sa.key", &tokens.serialize_pem())?;
