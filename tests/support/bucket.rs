@@ -91,17 +91,11 @@ impl Bucket {
         let program = env::var_os("SOAK_TEST_VERSITYGW").expect(
             "SOAK_TEST_VERSITYGW is not set: run `cargo xtask test`, or set it to the output of `cargo xtask tool versitygw`",
         );
+        let tls = [("cert", "tls.crt"), ("key", "tls.key")].map(|(option, name)| (option, self.directory.join(name)));
+        let tls = tls.into_iter().filter(|(_, file)| file.exists());
         let child = Command::new(program)
             .args(["--port", &format!("127.0.0.1:{}", self.port), "--access", KEY, "--secret", SECRET, "--quiet"])
-            .args(
-                self.directory
-                    .join("tls.crt")
-                    .exists()
-                    .then_some(["--cert=tls.crt", "--key=tls.key"])
-                    .into_iter()
-                    .flatten(),
-            )
-            .current_dir(&self.directory)
+            .args(tls.map(|(option, file)| format!("--{option}={}", file.display())))
             .arg("posix")
             .arg("--sidecar")
             .arg(self.directory.join("side"))

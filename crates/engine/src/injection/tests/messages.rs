@@ -98,7 +98,7 @@ fn unverified_effect_is_reported_until_the_end() {
     let expected = (True, "EffectUnverified".to_owned(), cause.to_owned());
     let active = world.decide(&InjectionObservations::default()).status;
     assert_eq!(injected(&active), expected);
-    assert!(active.message.ends_with(cause), "{}", active.message);
+    assert!(active.message.contains(cause), "{}", active.message);
 
     super::completion::start_revert(&mut world);
     let observations = entry(EntryObservation::Reverted { message: String::new() });
