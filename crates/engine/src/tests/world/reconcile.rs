@@ -8,12 +8,13 @@ use super::{Pod, SUCCEEDS, World, live_attempts, pod_name};
 use crate::{Decision, decide};
 use soak_api::{
     RunState,
-    checkpoint::{Outcome, OutputValue, SavedPod, SectionKind, StepStatus},
+    checkpoint::{Outcome, OutputValue, SavedPod, SectionKind, StepStatus, TrackedObject},
     names::FINALIZER,
     spec::{cluster::RoleSwapPolicy, step::StartBehavior},
 };
 use soak_plan::{
     Effect, MutexObservation, ObjectEventType, Observations, StepKey, StepObservation, StepResult, object_key,
+    run::StepPlan,
 };
 
 impl World {
@@ -141,22 +142,7 @@ impl World {
                 }
                 return !known;
             }
-            Effect::DeleteObject(object) => {
-                self.requested_deletions.push(object.name.clone());
-                let object_name = object_key(&object);
-                let mounts_claim = |key: &StepKey| {
-                    self.plan().step(key.section, &key.phase, &key.step).is_some_and(|step| step.mounts_claim())
-                };
-                if self.blocks_deletions
-                    || object.is_claim() && self.pods.values().any(|pod| mounts_claim(&pod.key))
-                    || self.is_unreachable(&object.cluster)
-                    || !self.observe().refers_to_cluster(&object.cluster, &object.cluster_id)
-                    || self.deleted_objects.contains(&object_name)
-                {
-                    return false;
-                }
-                self.deleted_objects.push(object_name);
-            }
+            Effect::DeleteObject(object) => return self.delete_object(&object),
             Effect::StoreRecord if self.store_available => {
                 let status = self.status();
                 let section = status.current_section.unwrap();
@@ -215,6 +201,24 @@ impl World {
             Effect::Validate if !self.asked_to_validate && self.validation.is_some() => self.asked_to_validate = true,
             _ => return false,
         }
+        true
+    }
+
+    /// Returns whether the object is deleted now.
+    fn delete_object(&mut self, object: &TrackedObject) -> bool {
+        self.requested_deletions.push(object.name.clone());
+        let object_name = object_key(object);
+        let mounts_claim =
+            |key: &StepKey| self.plan().step(key.section, &key.phase, &key.step).is_some_and(StepPlan::mounts_claim);
+        if self.blocks_deletions
+            || object.is_claim() && self.pods.values().any(|pod| mounts_claim(&pod.key))
+            || self.is_unreachable(&object.cluster)
+            || !self.observe().refers_to_cluster(&object.cluster, &object.cluster_id)
+            || self.deleted_objects.contains(&object_name)
+        {
+            return false;
+        }
+        self.deleted_objects.push(object_name);
         true
     }
 
