@@ -6,6 +6,7 @@
 //! This crate may use no other crate of the workspace.
 
 pub mod load;
+pub mod search;
 
 mod change_points;
 mod codec;
