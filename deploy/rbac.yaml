@@ -40,12 +40,16 @@ rules:
   - apiGroups: [soak.dev]
     resources: [soakruns, failureinjections]
     verbs: [get, list, watch, patch, update, delete]
-  # The runs of a schedule are created, aborted and deleted as the service account of the schedule.
+  # patch sets spec.abort when the operator is uninstalled.
+  - apiGroups: [soak.dev]
+    resources: [soaksearches]
+    verbs: [get, list, watch, patch]
+  # The runs of a schedule or search are created, aborted and deleted as its service account.
   - apiGroups: [soak.dev]
     resources: [soakschedules, soaktemplates]
     verbs: [get, list, watch]
   - apiGroups: [soak.dev]
-    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaktemplates/status]
+    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaksearches/status, soaktemplates/status]
     verbs: [patch, update]
   # The admission plugin OwnerReferencesPermissionEnforcement requires this permission for owner references to runs and
   # injections.
@@ -102,14 +106,14 @@ metadata:
     app.kubernetes.io/part-of: soak-operator
 rules:
   - apiGroups: [soak.dev]
-    resources: [soakruns, failureinjections, soakschedules, soaktemplates]
+    resources: [soakruns, failureinjections, soakschedules, soaksearches, soaktemplates]
     verbs: [get, list, watch, create, patch, update, delete, deletecollection]
   - apiGroups: [soak.dev]
-    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaktemplates/status]
+    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaksearches/status, soaktemplates/status]
     verbs: [get]
 ---
 # Source: soak-operator/templates/rbac.yaml
-# Users who can create a run or a schedule can act as any service account of the namespace. The same applies to users
+# Users who can create a run, a schedule or a search can act as any service account of the namespace. The same applies to users
 # who can create pods.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -123,10 +127,10 @@ metadata:
     app.kubernetes.io/part-of: soak-operator
 rules:
   - apiGroups: [soak.dev]
-    resources: [soakruns, failureinjections, soakschedules, soaktemplates]
+    resources: [soakruns, failureinjections, soakschedules, soaksearches, soaktemplates]
     verbs: [get, list, watch, create, patch, update, delete]
   - apiGroups: [soak.dev]
-    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaktemplates/status]
+    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaksearches/status, soaktemplates/status]
     verbs: [get]
 ---
 # Source: soak-operator/templates/rbac.yaml
@@ -149,6 +153,8 @@ rules:
       - failureinjections/status
       - soakschedules
       - soakschedules/status
+      - soaksearches
+      - soaksearches/status
       - soaktemplates
       - soaktemplates/status
     verbs: [get, list, watch]

@@ -7,4 +7,5 @@ resources:
   - soakruns.soak.dev-policy.yaml
   - soakruns.soak.dev-policybinding.yaml
   - soakschedules.soak.dev.yaml
+  - soaksearches.soak.dev.yaml
   - soaktemplates.soak.dev.yaml

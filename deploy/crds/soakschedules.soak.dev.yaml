@@ -89,7 +89,7 @@ spec:
                         type: object
                     type: object
                   spec:
-                    description: Spec of the runs, as in a `SoakRun`. `serviceAccountName` defaults to that of the schedule.
+                    description: Spec of the runs, as in a `SoakRun`. `serviceAccountName` defaults to that of the schedule or search.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 required:

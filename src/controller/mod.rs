@@ -5,8 +5,10 @@
 
 mod driver;
 mod injection;
+mod owner;
 mod run;
 mod schedule;
+mod search;
 mod template;
 #[cfg(test)]
 mod test_operator;
@@ -139,10 +141,12 @@ impl Operator {
             specs.intern(run);
         };
         let watched = watched.modify(keep).reflect(writer);
-        let owned = schedule::OwnedRuns::default();
-        let (followed, metrics, known) = (owned.clone(), ctx.controller.metrics.clone(), store.clone());
+        let (owned, searched) = (owner::OwnedRuns::default(), owner::OwnedRuns::default());
+        let (followed, metrics, known) =
+            ((owned.clone(), searched.clone()), ctx.controller.metrics.clone(), store.clone());
         let watched = watched.inspect_ok(move |event| {
-            followed.handle_event(event);
+            followed.0.handle_event(event);
+            followed.1.handle_event(event);
             gauges::remove_deleted_series(&metrics, event, &known);
         });
         // Each controller has its own task, so that a flood of events for one kind doesn't delay the others.
@@ -155,6 +159,7 @@ impl Operator {
             shutdown.clone(),
         ));
         controllers.spawn(schedule::run(ctx.controller.clone(), settings.namespace.clone(), owned, shutdown.clone()));
+        controllers.spawn(search::run(ctx.clone(), settings.namespace.clone(), searched, shutdown.clone()));
         controllers.spawn(template::run(ctx.controller.clone(), settings.namespace, shutdown.clone()));
         let gauges = tokio::spawn(gauges::update_run_gauges(store.clone(), ctx.clone()));
         let (pods, shared) = (ctx.controller.clusters.operator_cluster().pods.clone(), ctx.clone());

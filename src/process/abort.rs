@@ -1,4 +1,4 @@
-//! Aborts all runs and injections, so that the operator can be uninstalled without leaving faults or finalizers behind.
+//! Aborts all searches, runs and injections, so that the operator can be uninstalled without leaving faults or finalizers behind.
 
 use std::{borrow::Cow, time::Duration};
 
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::controller::watched::metadata;
 use soak_api::{
-    Condition, ConditionStatus, FailureInjection, SoakRun, SoakSchedule,
+    Condition, ConditionStatus, FailureInjection, SoakRun, SoakSchedule, SoakSearch,
     names::{FINALIZER, OPERATOR_FIELD_MANAGER, condition_type},
     status::condition,
 };
@@ -30,7 +30,7 @@ const DELETION: TimeDelta = TimeDelta::seconds(15);
 /// Required time without an active run or injection. A pipeline can create its next run when the previous one has ended.
 const QUIET_TIME: Duration = Duration::from_secs(15);
 
-/// Run, injection or schedule. Users write the other fields, which can be large, invalid or deeply nested. The metadata has no managed
+/// Run, injection, schedule or search. Users write the other fields, which can be large, invalid or deeply nested. The metadata has no managed
 /// fields, because these repeat the nesting of the spec.
 #[derive(Clone, Debug, Deserialize)]
 struct Item {
@@ -97,7 +97,7 @@ pub struct Unfinished {
     remaining: Vec<String>,
 }
 
-/// Aborts all runs and injections of one namespace, or of all namespaces, and waits until the operator has finished them and no
+/// Aborts all searches, runs and injections of one namespace, or of all namespaces, and waits until the operator has finished them and no
 /// schedule is about to create a run.
 ///
 /// # Errors
@@ -108,8 +108,9 @@ pub async fn abort_all(client: &Client, namespace: Option<&str>, timeout: Durati
     let mut quiet_at = Instant::now() + QUIET_TIME;
     loop {
         let mut remaining = Vec::new();
-        // Runs come first, because they create injections.
+        // Searches create runs, and runs create injections.
         let kinds = [
+            ApiResource::erase::<SoakSearch>(&()),
             ApiResource::erase::<SoakRun>(&()),
             ApiResource::erase::<FailureInjection>(&()),
             ApiResource::erase::<SoakSchedule>(&()),
@@ -132,7 +133,7 @@ pub async fn abort_all(client: &Client, namespace: Option<&str>, timeout: Durati
     }
 }
 
-/// Aborts the runs or injections, and adds those that have not finished to `remaining`. For schedules, adds those that
+/// Aborts the searches, runs or injections, and adds those that have not finished to `remaining`. For schedules, adds those that
 /// are about to create a run. They are not suspended, because they would remain suspended after the next installation.
 async fn abort_kind(
     client: &Client,
@@ -229,7 +230,7 @@ mod tests {
             let path = request.uri().path().to_owned();
             let mut objects = objects.lock();
             let kind = |object: &Value| object["kind"].as_str().unwrap().to_owned();
-            let is_asked = |object: &Value| path.contains(&format!("/{}s", kind(object).to_lowercase()));
+            let is_asked = |object: &Value| path.contains(&format!("/{}", kind(object).to_lowercase()));
             let mut asked: Vec<&mut Value> = objects.iter_mut().filter(|it| is_asked(it)).collect();
             let (code, answer) = if asked.is_empty() {
                 (
@@ -269,6 +270,15 @@ mod tests {
                 injection["metadata"]["finalizers"] = json!([]);
             }
         });
+        abort_all(&client, None, Duration::from_secs(10)).await.unwrap();
+        assert_eq!(*patched.lock(), ["active"]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn abort_all_aborts_only_active_searches() {
+        let search = |name: &str, status: Value| json!({"kind": "SoakSearch", "metadata": {"name": name, "namespace": "team"}, "status": status});
+        let finished = search("finished", json!({"phase": "Succeeded", "finishedAt": "2026-12-01T00:00:00Z"}));
+        let (client, patched) = cluster(vec![finished, search("active", json!({"phase": "Running"}))], |_| {});
         abort_all(&client, None, Duration::from_secs(10)).await.unwrap();
         assert_eq!(*patched.lock(), ["active"]);
     }

@@ -4,11 +4,12 @@ use std::{collections::BTreeMap, time::Duration};
 
 use chrono::DateTime;
 
-use super::{ErrorClass, Metrics, RunView, ScheduleState, StatusWrite, Timed};
+use super::{ErrorClass, Metrics, RunView, ScheduleState, SearchState, StatusWrite, Timed};
 use soak_api::{
     RunState,
     checkpoint::{Alert, AlertState, Alerts, CheckResult, CheckStatus, ChecksState, Evidence, LoadStatus, Outcome},
     spec::monitor::{AlertPolicy, Severity},
+    status::search::{Answer, SoakSearchStatus},
 };
 
 fn status() -> RunState {
@@ -64,6 +65,9 @@ impl Metrics {
             last_verdict: Some("Succeeded"),
         };
         metrics.set_schedule(namespace, "nightly", schedule);
+        let answer = Some(Answer { probability: Some(0.97), ..Answer::default() });
+        let search = SoakSearchStatus { question: "FirstBad".into(), answer, ..SoakSearchStatus::default() };
+        metrics.set_search(namespace, "regression", SearchState::of(&search));
         metrics.set_runs(&BTreeMap::from([("Running", 1), ("Succeeded", 3)]));
         metrics.record_step_failure(namespace, run, "pod", "Timeout");
         metrics.observe_reconcile(Duration::from_millis(3));

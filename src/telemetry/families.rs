@@ -1,7 +1,7 @@
-//! Metric families that have series for each run or schedule.
+//! Metric families that have series for each run, schedule or search.
 //!
 //! The vectors of the `prometheus` crate identify a series by a hash of its concatenated label values. Run `c` in namespace `ab` and run
-//! `bc` in namespace `a` would share a series, and users would see data of another namespace. So `run_series` and `schedule_series` store
+//! `bc` in namespace `a` would share a series, and users would see data of another namespace. So `run_series` and `owner_series` store
 //! the values by namespace and name, and convert them to metric families for each request.
 
 use std::collections::{BTreeMap, HashMap};
@@ -78,6 +78,13 @@ families! { FOR_SCHEDULES:
     SCHEDULE_FAILURES = GAUGE "soak_schedule_consecutive_failures" [] "Number of consecutive runs of a schedule that did not succeed.";
     SCHEDULE_VERDICT = GAUGE "soak_schedule_last_verdict" ["verdict"]
         "Always 1. The label contains the final phase of the run of a schedule that finished last.";
+}
+
+families! { FOR_SEARCHES:
+    SEARCH_INFO = GAUGE "soak_search_info" ["question", "phase", "reason"]
+        "Always 1. The labels contain the question of a search, its phase and its reason.";
+    SEARCH_RUNS = GAUGE "soak_search_runs" ["outcome"] "Number of finished runs of a search by outcome.";
+    SEARCH_PROBABILITY = GAUGE "soak_search_answer_probability" [] "Probability that the best answer of a search is right, from 0 to 1.";
 }
 
 /// Some scrapers overwrite `namespace` with that of the operator, but none sets `run_namespace`.

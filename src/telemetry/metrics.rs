@@ -14,9 +14,9 @@ use soak_api::renames;
 
 use super::{
     families,
+    owner_series::{OwnerSeries, ScheduleState, SearchState},
     run_series::{RunSeries, Timed, Update},
     run_state::RunView,
-    schedule_series::{ScheduleSeries, ScheduleState},
 };
 use soak_api::Reason;
 
@@ -36,14 +36,14 @@ const FINAL_INJECTION_PHASES: [&str; 3] = ["Recovered", "Failed", "Skipped"];
 const WATCHES: [&str; 3] = ["pods", "secret", "shared"];
 
 /// Kinds of the operator's resources.
-const KINDS: [&str; 4] = ["FailureInjection", "SoakRun", "SoakSchedule", "SoakTemplate"];
+const KINDS: [&str; 5] = ["FailureInjection", "SoakRun", "SoakSchedule", "SoakSearch", "SoakTemplate"];
 
 /// Maximum numbers of exported series. Namespaces share the limits for runs, schedules and histograms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Runs that have their own series.
     pub runs: usize,
-    /// Schedules that have their own series.
+    /// Schedules that have their own series. Searches have the same limit.
     pub schedules: usize,
     /// Histograms of one run for its phases, for its steps, and for its faults.
     pub phases_per_run: usize,
@@ -108,7 +108,8 @@ impl StatusWrite {
 pub struct Metrics {
     registry: Registry,
     run_series: RunSeries,
-    schedule_series: ScheduleSeries,
+    schedule_series: OwnerSeries<ScheduleState>,
+    search_series: OwnerSeries<SearchState>,
     step_failures: IntCounterVec,
     runs: IntGaugeVec,
     reconcile_duration: Histogram,
@@ -150,7 +151,8 @@ impl Metrics {
             .set(1);
         let metrics = Self {
             run_series: register(&registry, Ok(RunSeries::new(limits))),
-            schedule_series: register(&registry, Ok(ScheduleSeries::new(limits))),
+            schedule_series: register(&registry, Ok(OwnerSeries::new(limits.schedules))),
+            search_series: register(&registry, Ok(OwnerSeries::new(limits.schedules))),
             step_failures: register(
                 &registry,
                 IntCounterVec::new(
@@ -361,6 +363,23 @@ impl Metrics {
     /// Removes the series of schedules for which `known` returns false.
     pub fn retain_schedules(&self, known: impl Fn(&str, &str) -> bool) {
         self.schedule_series.retain(known);
+    }
+
+    /// Replaces the metrics of a search.
+    pub fn set_search(&self, namespace: &str, search: &str, state: SearchState) {
+        if self.search_series.set(namespace, search, state).is_err() {
+            self.dropped.inc();
+        }
+    }
+
+    /// Removes all series of a search after its deletion.
+    pub fn remove_search(&self, namespace: &str, search: &str) {
+        self.search_series.remove(namespace, search);
+    }
+
+    /// Removes the series of searches for which `known` returns false.
+    pub fn retain_searches(&self, known: impl Fn(&str, &str) -> bool) {
+        self.search_series.retain(known);
     }
 
     /// Adds the usual `process_` metrics of Prometheus clients, which exist only on Linux.

@@ -61,8 +61,9 @@ async fn manifests_in_documentation_and_examples_are_valid() {
                 errors.push(format!("{name}: {error}"));
             }
             let uri = format!(
-                "/apis/soak.dev/v1alpha1/namespaces/{}/{kind}s?fieldValidation=Strict&dryRun=All",
-                namespace.name
+                "/apis/soak.dev/v1alpha1/namespaces/{}/{kind}{}?fieldValidation=Strict&dryRun=All",
+                namespace.name,
+                if kind.ends_with("ch") { "es" } else { "s" }
             );
             let request = http::Request::post(uri).body(json!(object).to_string().into_bytes()).unwrap();
             if let Err(error) = namespace.client.request::<IgnoredAny>(request).await {

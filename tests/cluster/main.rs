@@ -33,6 +33,7 @@ mod provenance;
 mod releases;
 mod replicas;
 mod schedules;
+mod searches;
 mod sidecar_webhook;
 mod steps;
 #[path = "../support/mod.rs"]

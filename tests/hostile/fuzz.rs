@@ -21,7 +21,7 @@ use crate::{memory, steps};
 use kubectl_soak::report::{self, RunRecords};
 use soak_actions::monitors::{MonitorCluster, MonitorContext, Monitors};
 use soak_api::{
-    FailureInjection, SoakRun, SoakRunSpec, SoakSchedule,
+    FailureInjection, SoakRun, SoakRunSpec, SoakSchedule, SoakSearch,
     checkpoint::{BaselineData, OutputValue},
     spec::soaktemplate::SoakTemplateSpec,
 };
@@ -172,6 +172,10 @@ fn examples(kind: &str) -> Vec<Value> {
         include_str!("../../examples/hub-switchover/soakrun.yaml"),
         include_str!("../../examples/hub-switchover/template.yaml"),
         include_str!("../../examples/hub-switchover/nightly.yaml"),
+        include_str!("../../examples/search/first-bad.yaml"),
+        include_str!("../../examples/search/minimal-faults.yaml"),
+        include_str!("../../examples/search/capacity.yaml"),
+        include_str!("../../examples/search/comparison.yaml"),
         include_str!("inputs.yaml"),
     ];
     files
@@ -239,6 +243,23 @@ fn stored_schedule_never_causes_panic() {
     fuzz("SoakSchedule", &document(&examples("SoakSchedule")), |object| {
         let Ok(object) = serde_json::from_value::<SoakSchedule>(object.clone()) else { return };
         let _ = schedule::decide(&object, &ScheduleObservation::default(), Utc::now());
+    });
+}
+
+#[test]
+fn stored_search_never_causes_panic() {
+    let run = |candidate: u32, outcome: &str| json!({"name": "a", "candidate": candidate, "created": true, "outcome": outcome, "cleanCycles": 2, "values": {"latency": 0.2}});
+    let status = json!({
+        "phase": "Running", "templateDigest": "a", "injections": ["a", "b"], "checks": [{"name": "latency", "max": 1}],
+        "runs": [run(0, "Succeeded"), run(1, "Failed"), run(3, "Failed"), run(0, "Succeeded"), run(7, "Failed"), run(2, "Skipped")],
+    });
+    let mut searches = examples("SoakSearch");
+    searches.iter_mut().for_each(|search| search["status"] = status.clone());
+    fuzz("SoakSearch", &document(&searches), |object| {
+        let Ok(object) = serde_json::from_value::<SoakSearch>(object.clone()) else { return };
+        let _ = soak_plan::search::validate(&object, None);
+        let _ = soak_engine::search::decide(&object, &soak_engine::search::SearchObservation::default(), Utc::now());
+        let _ = kubectl_soak::report::search::render_files(&object);
     });
 }
 

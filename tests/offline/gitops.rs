@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use soak_expr::{Condition, Scope};
 
-const KINDS: [&str; 4] = ["SoakRun", "FailureInjection", "SoakSchedule", "SoakTemplate"];
+const KINDS: [&str; 5] = ["SoakRun", "FailureInjection", "SoakSchedule", "SoakSearch", "SoakTemplate"];
 /// Executes `script` with no more libraries than Argo CD offers, and fails unless the result equals `expected`.
 const HARNESS: &str = r#"
     local function compare(path, found, expected)
@@ -115,8 +115,9 @@ fn flux_health(expressions: &Value, object: &Value) -> &'static str {
 
 #[test]
 fn flux_health_agrees_with_argo_cd() {
-    let kustomization = parse(&fs::read_to_string(integration("flux/soak.yaml")).unwrap());
-    let checks = kustomization["spec"]["healthCheckExprs"].as_array().unwrap();
+    let files =
+        ["flux/soak.yaml", "flux/search.yaml"].map(|path| parse(&fs::read_to_string(integration(path)).unwrap()));
+    let checks: Vec<_> = files.iter().flat_map(|it| it["spec"]["healthCheckExprs"].as_array().unwrap()).collect();
     for kind in KINDS {
         let expressions = checks.iter().find(|it| it["kind"] == kind).unwrap();
         for (case, object) in health_cases(kind) {

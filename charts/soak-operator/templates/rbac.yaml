@@ -54,12 +54,16 @@ rules:
   - apiGroups: [soak.dev]
     resources: [soakruns, failureinjections]
     verbs: [get, list, watch, patch, update, delete]
-  # The runs of a schedule are created, aborted and deleted as the service account of the schedule.
+  # patch sets spec.abort when the operator is uninstalled.
+  - apiGroups: [soak.dev]
+    resources: [soaksearches]
+    verbs: [get, list, watch, patch]
+  # The runs of a schedule or search are created, aborted and deleted as its service account.
   - apiGroups: [soak.dev]
     resources: [soakschedules, soaktemplates]
     verbs: [get, list, watch]
   - apiGroups: [soak.dev]
-    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaktemplates/status]
+    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaksearches/status, soaktemplates/status]
     verbs: [patch, update]
   # The admission plugin OwnerReferencesPermissionEnforcement requires this permission for owner references to runs and
   # injections.
@@ -158,13 +162,13 @@ metadata:
     {{- $labels | nindent 4 }}
 rules:
   - apiGroups: [soak.dev]
-    resources: [soakruns, failureinjections, soakschedules, soaktemplates]
+    resources: [soakruns, failureinjections, soakschedules, soaksearches, soaktemplates]
     verbs: [get, list, watch, create, patch, update, delete, deletecollection]
   - apiGroups: [soak.dev]
-    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaktemplates/status]
+    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaksearches/status, soaktemplates/status]
     verbs: [get]
 ---
-# Users who can create a run or a schedule can act as any service account of the namespace. The same applies to users
+# Users who can create a run, a schedule or a search can act as any service account of the namespace. The same applies to users
 # who can create pods.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -175,10 +179,10 @@ metadata:
     {{- $labels | nindent 4 }}
 rules:
   - apiGroups: [soak.dev]
-    resources: [soakruns, failureinjections, soakschedules, soaktemplates]
+    resources: [soakruns, failureinjections, soakschedules, soaksearches, soaktemplates]
     verbs: [get, list, watch, create, patch, update, delete]
   - apiGroups: [soak.dev]
-    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaktemplates/status]
+    resources: [soakruns/status, failureinjections/status, soakschedules/status, soaksearches/status, soaktemplates/status]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -197,6 +201,8 @@ rules:
       - failureinjections/status
       - soakschedules
       - soakschedules/status
+      - soaksearches
+      - soaksearches/status
       - soaktemplates
       - soaktemplates/status
     verbs: [get, list, watch]

@@ -31,6 +31,7 @@ pub use spec::object_store::ObjectStore;
 pub use spec::phase::{ParallelStep, Phase, Retry, Step};
 pub use spec::soakrun::{SoakRun, SoakRunSpec};
 pub use spec::soakschedule::{SoakSchedule, SoakScheduleStatus};
+pub use spec::soaksearch::SoakSearch;
 pub use spec::soaktemplate::SoakTemplate;
 pub use spec::step::StepBody;
 pub use status::condition::{Condition, ConditionStatus};
@@ -41,7 +42,7 @@ pub use status::injection::FailureInjectionStatus;
 /// The API server warns about number formats that it doesn't know, such as `uint32`, so they are removed.
 pub fn crds() -> Vec<serde_json::Value> {
     use kube::CustomResourceExt;
-    [SoakRun::crd(), FailureInjection::crd(), SoakSchedule::crd(), SoakTemplate::crd()]
+    [SoakRun::crd(), FailureInjection::crd(), SoakSchedule::crd(), SoakTemplate::crd(), SoakSearch::crd()]
         .into_iter()
         .filter_map(|crd| serde_json::to_value(crd).ok())
         .map(|mut crd| {

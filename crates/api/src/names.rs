@@ -65,6 +65,8 @@ pub mod label {
         pub const REQUESTED_BY: &str = "soak.dev/requested-by";
         /// Name of the schedule that created the run.
         pub const SCHEDULE: &str = "soak.dev/schedule";
+        /// Name of the search that created the run.
+        pub const SEARCH: &str = "soak.dev/search";
         /// Annotation with the value `Never` on the object of a `resource` step that the run doesn't delete.
         pub const DELETE_AFTER: &str = "soak.dev/delete-after";
         /// Annotation of a run with its scheduled time.
@@ -81,13 +83,13 @@ pub mod label {
 /// Condition types.
 pub mod condition_type {
     documented! {
-        /// Condition of a run: `Unknown` while the run is active, then `True` or `False`.
+        /// Condition of a run or search: `Unknown` while it is active, then `True` or `False`.
         pub const SUCCEEDED: &str = "Succeeded";
-        /// Condition of a run: `True` after the run has finished, with any verdict.
+        /// Condition of a run or search: `True` after it has finished, with any verdict.
         pub const COMPLETED: &str = "Completed";
-        /// Condition of a run: `True` until the run starts.
+        /// Condition of a run or search: `True` until it starts.
         pub const RECONCILING: &str = "Reconciling";
-        /// Condition of a run: `True` if the run has failed or is inconclusive, or has made no progress for a minute, for example because of
+        /// Condition of a run or search: `True` if it has failed or is inconclusive, or has made no progress for a minute, for example because of
         /// a quota.
         /// Condition of an injection: `True` while its fault can't be reverted.
         pub const STALLED: &str = "Stalled";
@@ -152,7 +154,7 @@ pub mod event {
         pub const QUERY_WARNING: &str = "QueryWarning";
         /// The operator could not upload logs or artifacts of a record to the object store.
         pub const FILES_LOST: &str = "FilesLost";
-        /// A notification about a run could not be sent. The message has the reason.
+        /// A notification about a run or search could not be sent. The message has the reason.
         pub const NOTIFICATION_FAILED: &str = "NotificationFailed";
         /// The object store of a run is unavailable.
         pub const STORE_UNAVAILABLE: &str = "StoreUnavailable";
@@ -170,9 +172,9 @@ pub mod event {
         pub const REVERT_FAILED: &str = "RevertFailed";
         /// An injection failed. The message has the reason.
         pub const INJECTION_FAILED: &str = "InjectionFailed";
-        /// A schedule has created a run.
+        /// A schedule or search has created a run.
         pub const RUN_CREATED: &str = "RunCreated";
-        /// A run of a schedule has finished.
+        /// A run of a schedule or search has finished.
         pub const RUN_ENDED: &str = "RunEnded";
         /// A schedule has skipped a run, because its starting deadline had passed.
         pub const STARTING_DEADLINE_EXCEEDED: &str = "StartingDeadlineExceeded";
@@ -184,7 +186,7 @@ pub mod event {
         pub const INVALID_SPEC: &str = "InvalidSpec";
         /// A new or changed spec has a [deprecated name](deprecated.md), which still works. The message has the new name.
         pub const DEPRECATED_NAME: &str = "DeprecatedName";
-        /// The operator can't parse the status of a run, injection, schedule or template. The message has the cause.
+        /// The operator can't parse the status of a run, injection, schedule, search or template. The message has the cause.
         pub const STATUS_UNREADABLE: &str = "StatusUnreadable";
     }
 }

@@ -63,7 +63,7 @@ reasons! {
     Pending = "Pending";
     /// The API server validates the spec in a dry run.
     Validating = "Validating";
-    /// The run is executing its setup or cycles.
+    /// The run is executing its setup or cycles, or a search waits for its run.
     Running = "Running";
     /// `spec.suspend` is set.
     Suspended = "Suspended", "Use `kubectl soak resume`, or set `spec.suspend` to `false`";
@@ -99,7 +99,7 @@ reasons! {
     PermissionDenied = "PermissionDenied", "Create a Role and a RoleBinding, or a ClusterRole and a ClusterRoleBinding for a permission in the whole cluster. The run continues if you do so within 5 minutes";
     /// A required object, such as a namespace or service account, does not exist.
     NotFound = "NotFound", "Create it within 5 minutes, or correct its name";
-    /// The spec was changed while the run was active.
+    /// The spec was changed while the run was active, or the template while a search was active.
     SpecChanged = "SpecChanged", "To run the new spec, change `rerunToken`";
     /// The test environment failed, not the system under test.
     InfrastructureError = "InfrastructureError", "Correct the error that the message names";
@@ -185,6 +185,14 @@ reasons! {
     WaitingForRun = "WaitingForRun", "Set [`concurrencyPolicy`](../how-to/run-every-night.md#if-the-previous-run-is-still-active)";
     /// A scheduled run replaces the active ones, which are aborted.
     RunReplaced = "RunReplaced";
+    /// A search has answered its question.
+    Answered = "Answered";
+    /// Both ends of a search behave the same, so it has no answer.
+    NoDifference = "NoDifference", "Widen the range, or make the failure more frequent";
+    /// A search has reached `maxRuns` or `maxDuration`. The message has what is known so far.
+    BudgetSpent = "BudgetSpent", "Create a search with a larger budget, or with the narrower range in the message";
+    /// Three runs in a row had no result for a candidate that a search needs.
+    Untestable = "Untestable", "Correct the error that the message names, and create the search again";
     /// The template is valid, so runs can use it.
     Valid = "Valid";
     /// Another object has the name of the object to create.

@@ -1,4 +1,4 @@
-//! State machines that decide what a run, an injection or a schedule does next.
+//! State machines that decide what a run, an injection, a schedule or a search does next.
 //!
 //! [`decide`] receives the parsed spec ([`Plan`]), the status, the [`Observations`] and the time. It returns the new status,
 //! the [`Effect`]s to perform after that status is stored, and the time of the next decision. This crate does no I/O, reads no
@@ -14,6 +14,7 @@ pub mod injection;
 pub mod monitor;
 mod roles;
 pub mod schedule;
+pub mod search;
 mod time;
 
 mod loads;

@@ -183,8 +183,14 @@ impl Cluster {
 
     /// Creates a run, and returns its name.
     pub async fn create_run(&self, manifest: Value) -> Result<String, ClusterError> {
+        self.create::<SoakRun>(manifest).await
+    }
+
+    /// Creates an object, and returns its name.
+    pub async fn create<K: Resource<DynamicType = ()>>(&self, manifest: Value) -> Result<String, ClusterError> {
         // By default, the API server drops unknown fields. A run with misspelled criteria would then succeed without them.
-        let url = format!("{}?fieldValidation=Strict&fieldManager=kubectl-soak", self.runs().resource_url());
+        let url =
+            format!("{}?fieldValidation=Strict&fieldManager=kubectl-soak", K::url_path(&(), Some(&self.namespace)));
         let request = http::Request::post(url).header(http::header::CONTENT_TYPE, "application/json");
         let request = request.body(manifest.to_string().into_bytes()).map_err(kube::Error::HttpError)?;
         Ok(self.client.request::<DynamicObject>(request).await?.name_any())

@@ -17,6 +17,8 @@ pub(crate) enum CliError {
     NoObjects,
     #[error("soakrun \"{0}\" did not finish in time")]
     NotFinished(String),
+    #[error("soaksearch \"{0}\" did not finish in time")]
+    SearchNotFinished(String),
     #[error(
         "soakrun \"{name}\" has already finished: {phase}; to start the next attempt, use `kubectl soak rerun {name}`"
     )]
@@ -47,4 +49,11 @@ pub(crate) enum CliError {
     Json(#[from] serde_json::Error),
     #[error("failed to write YAML: {0}")]
     Yaml(#[from] serde_saphyr::SerializeError),
+}
+
+impl CliError {
+    /// Returns the error for a failed request to the API server.
+    pub(crate) fn api(error: kube::Error) -> Self {
+        ClusterError::from(error).into()
+    }
 }

@@ -13,6 +13,7 @@ pub mod permissions;
 pub mod protocol;
 pub mod run;
 pub mod schedule;
+pub mod search;
 
 pub use error::PlanError;
 pub use protocol::effect::{Effect, ObjectEvent, ObjectEventType};

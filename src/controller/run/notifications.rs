@@ -182,7 +182,7 @@ async fn try_send(
 }
 
 /// Returns the request to the receiver. Its address and token are in a Secret that the service account of the run can read.
-async fn create_request(
+pub(crate) async fn create_request(
     ctx: &RunContext,
     run: &SoakRun,
     spec: &Notifications,

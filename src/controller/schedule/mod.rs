@@ -1,10 +1,8 @@
 //! Controller of `SoakSchedule`. It observes the runs of a schedule, and waits for its effects within the reconcile.
 //!
-//! This folder may use [`driver`] and [`watched`](super::watched), but no other controller.
+//! This folder may use [`driver`], [`owner`](super::owner) and [`watched`](super::watched), but no other controller.
 
-mod cache;
 mod effects;
-mod owned_runs;
 
 use std::{
     sync::Arc,
@@ -14,7 +12,7 @@ use std::{
 use futures::TryStreamExt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{
-    Api, Resource, ResourceExt,
+    Resource, ResourceExt,
     runtime::{
         WatchStreamExt,
         reflector::{self, ObjectRef},
@@ -25,6 +23,7 @@ use tracing::{Instrument, info_span};
 
 use super::{
     driver::{self, Caches, ReconcileError, Reconciler, Turn, backoff::Backoff, queue::Action, watch},
+    owner::{BACKOFF, MAX_CONCURRENT_RECONCILES, OwnedRuns, OwnerCache, RunClient, SYNC_POLL_INTERVAL, Task},
     watched::content,
 };
 use crate::{
@@ -37,25 +36,18 @@ use crate::{
     },
     telemetry::ScheduleState,
 };
-use cache::{BACKOFF, ScheduleCache, Task};
 use soak_api::{SoakSchedule, SoakScheduleStatus};
 use soak_engine::schedule::{self, RunObservation, ScheduleDecision, ScheduleEffect, ScheduleObservation};
 use soak_limits::fair::FairSemaphore;
-
-pub(super) use owned_runs::OwnedRuns;
-
-/// Maximum number of schedules that are reconciled concurrently. One namespace gets at most half of them.
-const MAX_CONCURRENT_RECONCILES: usize = 16;
-/// Delay before the next reconcile while the watch has not returned all runs.
-const SYNC_POLL_INTERVAL: Duration = Duration::from_millis(100);
+use soak_net::cluster::client::Account;
 
 type CachedSchedule = Cached<SoakSchedule>;
 
 /// State that all reconciles of schedules share.
 struct ScheduleContext {
     controller: ControllerContext,
-    owned_runs: OwnedRuns,
-    caches: Caches<ScheduleCache>,
+    owned_runs: OwnedRuns<SoakSchedule>,
+    caches: Caches<OwnerCache>,
     permits: FairSemaphore,
 }
 
@@ -63,7 +55,7 @@ struct ScheduleContext {
 pub(super) async fn run(
     ctx: ControllerContext,
     namespace: Option<String>,
-    owned_runs: OwnedRuns,
+    owned_runs: OwnedRuns<SoakSchedule>,
     shutdown: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
     let (store, writer) = reflector::store::<CachedSchedule>();
@@ -88,7 +80,7 @@ pub(super) async fn run(
 
 impl Reconciler for ScheduleContext {
     type Kind = SoakSchedule;
-    type Cache = ScheduleCache;
+    type Cache = OwnerCache;
 
     const BACKOFF: Backoff = BACKOFF;
 
@@ -96,7 +88,7 @@ impl Reconciler for ScheduleContext {
         &self.controller
     }
 
-    fn caches(&self) -> &Caches<ScheduleCache> {
+    fn caches(&self) -> &Caches<OwnerCache> {
         &self.caches
     }
 
@@ -107,7 +99,7 @@ impl Reconciler for ScheduleContext {
         Ok(Turn { namespace, _permits: vec![permit, memory] })
     }
 
-    async fn reconcile(&self, cached: &CachedSchedule, cache: &Arc<ScheduleCache>) -> Result<Action, ReconcileError> {
+    async fn reconcile(&self, cached: &CachedSchedule, cache: &Arc<OwnerCache>) -> Result<Action, ReconcileError> {
         let schedule = match cached.parse() {
             Ok(schedule) => schedule,
             Err(error) => return Ok(driver::report_invalid(&self.controller, cached, &error)),
@@ -128,7 +120,7 @@ impl Reconciler for ScheduleContext {
 /// One reconcile of a schedule.
 struct ScheduleReconciler<'a> {
     ctx: &'a ScheduleContext,
-    cache: &'a Arc<ScheduleCache>,
+    cache: &'a Arc<OwnerCache>,
     schedule: SoakSchedule,
     /// Runs that the API server has returned, but the watch has not, with their resource versions.
     found_runs: Vec<(RunObservation, String)>,
@@ -138,7 +130,7 @@ struct ScheduleReconciler<'a> {
     written_at: Option<Instant>,
 }
 
-impl ScheduleReconciler<'_> {
+impl<'a> ScheduleReconciler<'a> {
     async fn reconcile(mut self) -> Result<Action, ReconcileError> {
         if self.schedule.metadata.deletion_timestamp.is_some() {
             return Ok(Action::AwaitChange);
@@ -202,17 +194,17 @@ impl ScheduleReconciler<'_> {
         let known = self.runs();
         let named = status.active.iter().map(|run| &run.name).chain(status.pending_run.iter().map(|run| &run.name));
         for name in named.filter(|name| !known.iter().any(|(run, _)| run.name == **name)) {
-            if let Some(run) = self.fetch_run(name).await? {
+            if let Some(run) = self.client().fetch(name).await? {
                 self.found_runs.extend(self.owned_run(&run));
             }
         }
         Ok(())
     }
 
-    async fn fetch_run(&self, name: &str) -> Result<Option<CachedRun>, ReconcileError> {
+    fn client(&self) -> RunClient<'a> {
         let namespace = self.schedule.namespace().unwrap_or_default();
-        let runs: Api<CachedRun> = Api::namespaced(self.ctx.controller.client.clone(), &namespace);
-        runs.get_opt(name).await.map_err(driver::api_error)
+        let account = Account { namespace, name: self.schedule.spec.service_account_name.clone() };
+        RunClient { ctx: &self.ctx.controller, account }
     }
 
     /// Returns the observation of a run with its resource version, or `None` if the schedule does not own the run.

@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{OwnerReference, Time};
 use kube::{Resource, api::ObjectMeta};
 use serde::{Deserialize, Deserializer};
 
-use soak_api::{SoakRun, SoakSchedule, names::FINALIZER};
+use soak_api::{SoakRun, SoakSchedule, SoakSearch, names::FINALIZER};
 
 /// Metadata that the operator reads. Managed fields alone can be longer than the rest of the object.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -51,6 +51,7 @@ impl From<ReadMetadata> for ObjectMeta {
         Self {
             owner_references: read
                 .controller::<SoakSchedule>()
+                .or(read.controller::<SoakSearch>())
                 .or(read.controller::<SoakRun>())
                 .map(|it| vec![it.clone()]),
             name: read.name,

@@ -25,7 +25,7 @@ use content::Content;
 use metadata::ReadMetadata;
 use raw_json::RawJson;
 use soak_api::{
-    FailureInjection, FailureInjectionSpec, SoakSchedule, SoakTemplate, limits,
+    FailureInjection, FailureInjectionSpec, SoakSchedule, SoakSearch, SoakTemplate, limits,
     renames::{self, Rename},
 };
 
@@ -218,6 +218,16 @@ impl Cached<FailureInjection> {
 }
 
 impl Watched for SoakSchedule {
+    type Summary = ();
+
+    fn from_parts(metadata: ObjectMeta, spec: Self::Spec, status: Option<Self::Status>) -> Self {
+        Self { metadata, spec, status }
+    }
+
+    fn summarize(_: &Received) {}
+}
+
+impl Watched for SoakSearch {
     type Summary = ();
 
     fn from_parts(metadata: ObjectMeta, spec: Self::Spec, status: Option<Self::Status>) -> Self {

@@ -1,4 +1,4 @@
-//! Cached runs, with the fields that schedules and metrics need.
+//! Cached runs, with the fields that schedules, searches and metrics need.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::{Cached, Received, Watched, content::MAX_SHORT_CONTENT, metadata::ReadMetadata, raw_json::RawJson};
 use soak_api::{
-    RunState, SoakRun, SoakSchedule,
+    RunState, SoakRun, SoakSchedule, SoakSearch,
     checkpoint::RunPhase,
     renames::{self, Shape},
     spec::soakschedule::History,
@@ -32,7 +32,7 @@ pub struct RunSummary {
     schedule: Option<Box<ScheduledRun>>,
 }
 
-/// Data of a run that its schedule needs.
+/// Data of a run that its schedule or search needs.
 #[derive(Clone, Debug)]
 struct ScheduledRun {
     scheduled_at: Option<DateTime<Utc>>,
@@ -81,7 +81,7 @@ impl Watched for SoakRun {
 
     fn summarize(Received { metadata, spec, status }: &Received) -> RunSummary {
         let phase = RunPhase::deserialize(&status.read_fields().phase).unwrap_or_default();
-        let schedule = metadata.controller::<SoakSchedule>();
+        let schedule = metadata.controller::<SoakSchedule>().or(metadata.controller::<SoakSearch>());
         RunSummary { phase, schedule: schedule.map(|_| Box::new(ScheduledRun::of(metadata, spec, status, phase))) }
     }
 }
@@ -109,11 +109,16 @@ impl ScheduledRun {
 impl CachedRun {
     /// Returns the name and the UID of the schedule that controls the run.
     pub fn schedule(&self) -> Option<(&str, &str)> {
-        let owner = self.summary.schedule.as_ref().and(self.metadata.owner_references.as_ref())?.first()?;
+        self.owner::<SoakSchedule>()
+    }
+
+    /// Returns the name and the UID of the object that controls the run, if it has the kind `K`.
+    pub fn owner<K: Resource<DynamicType = ()>>(&self) -> Option<(&str, &str)> {
+        let owner = self.metadata.owner_references.as_ref()?.first().filter(|owner| owner.kind == K::kind(&()))?;
         Some((&owner.name, &owner.uid))
     }
 
-    /// Returns the observation for the schedule of the run, or `None` if the run has no schedule.
+    /// Returns the observation for the schedule or the search of the run, or `None` if the run has neither.
     pub fn observation(&self) -> Option<RunObservation> {
         let schedule = self.summary.schedule.as_ref()?;
         let created = self.metadata.creation_timestamp.as_ref();

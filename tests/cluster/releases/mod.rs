@@ -4,5 +4,6 @@ mod behavior;
 mod control_plane;
 mod difference;
 mod format_1;
+mod missing_kind;
 mod unreadable_status;
 mod upgrade;

@@ -17,6 +17,7 @@ mod report;
 mod requests;
 mod results;
 mod scale;
+mod search;
 mod start;
 mod step_latency;
 mod throughput;
@@ -49,6 +50,8 @@ enum OfflineBenchmark {
     },
     /// Measure error rates of the statistics.
     Verdicts,
+    /// Measure the cost and the error rates of searches.
+    Search,
     /// Measure the accuracy and the cost of the workers of loads.
     Load(load::Options),
     /// Measure how long a browser needs to open a report.
@@ -109,6 +112,7 @@ async fn main() -> ExitCode {
     let results = match Arguments::parse() {
         Arguments { offline: Some(OfflineBenchmark::Analysis { cycles }), .. } => analysis::measure(cycles),
         Arguments { offline: Some(OfflineBenchmark::Verdicts), .. } => Ok(verdicts::measure()),
+        Arguments { offline: Some(OfflineBenchmark::Search), .. } => search::measure(),
         Arguments { offline: Some(OfflineBenchmark::Load(options)), .. } => load::measure(&options),
         Arguments { offline: Some(OfflineBenchmark::Report { chromium, directory }), .. } => {
             report::measure(&chromium, &directory)

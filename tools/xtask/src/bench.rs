@@ -20,10 +20,11 @@ use crate::{
 };
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 16] = [
+const BENCHMARKS: [&str; 17] = [
     BUILD,
     ANALYSIS,
     VERDICTS,
+    SEARCH,
     REPORT,
     LOAD,
     manifests::NAME,
@@ -40,22 +41,23 @@ const BENCHMARKS: [&str; 16] = [
 ];
 const ANALYSIS: &str = "analysis";
 const VERDICTS: &str = "verdicts";
+const SEARCH: &str = "search";
 const REPORT: &str = "report";
 const LOAD: &str = "load";
 const BUILD: &str = "build";
 const NEIGHBOR: &str = "neighbor";
 /// Benchmarks that use the development build.
-const WITHOUT_RELEASE: [&str; 5] = [BUILD, manifests::NAME, first_soak::NAME, long_run::NAME, NEIGHBOR];
+const WITHOUT_RELEASE: [&str; 6] = [BUILD, SEARCH, manifests::NAME, first_soak::NAME, long_run::NAME, NEIGHBOR];
 
 /// Returns whether a benchmark needs a cluster.
 fn needs_cluster(name: &str) -> bool {
-    ![BUILD, ANALYSIS, VERDICTS, REPORT, LOAD].contains(&name)
+    ![BUILD, ANALYSIS, VERDICTS, SEARCH, REPORT, LOAD].contains(&name)
 }
 
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: build, analysis, verdicts, report, load, manifests, first-soak, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: build, analysis, verdicts, search, report, load, manifests, first-soak, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
     /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
     #[arg(long, default_value = "bench")]
@@ -142,6 +144,11 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
         (BUILD, _) => return Ok(at_most(BUILD, "incrementalSeconds", measure_rebuild()?, 15.0)),
         (NEIGHBOR, Some(cluster)) => {
             return Ok(at_most(NEIGHBOR, "neighborSlowdown", suite::attack_neighbor(cluster)?, 1.1));
+        }
+        (SEARCH, _) => {
+            let mut command = Command::new(workspace::binary("soak-bench")?);
+            command.arg(SEARCH);
+            return last_line(command);
         }
         (LOAD, _) => {
             let mut command = load_command(&workspace::target().join("dist/soak-operator"))?;

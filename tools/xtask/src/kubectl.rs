@@ -85,7 +85,9 @@ mod tests {
     /// Without the group, a name is ambiguous if another CRD has the same kind.
     #[test]
     fn commands_use_full_names_of_resources() {
-        let short = Regex::new(r#""(soakrun|failureinjection|soaktemplate|soakschedule)s?[",/]"#).unwrap();
+        let short =
+            Regex::new(r#""(soakrun|failureinjection|soaktemplate|soakschedule|soaksearch|soaksearche)s?[",/]"#)
+                .unwrap();
         for path in image::files(&workspace::root().join("tools/xtask/src")).unwrap() {
             assert_eq!(short.find(&std::fs::read_to_string(&path).unwrap()), None, "{}", path.display());
         }

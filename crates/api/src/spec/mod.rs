@@ -1,4 +1,4 @@
-//! Specs of the four resources, with their steps, faults and criteria. Users write these fields.
+//! Specs of the resources, with their steps, faults and criteria. Users write these fields.
 //!
 //! This folder may use the statuses, because each resource names its status.
 
@@ -17,5 +17,6 @@ pub mod phase;
 pub mod selector;
 pub mod soakrun;
 pub mod soakschedule;
+pub mod soaksearch;
 pub mod soaktemplate;
 pub mod step;

@@ -39,13 +39,13 @@ pub struct RunMetadata {
     pub annotations: BTreeMap<String, String>,
 }
 
-/// Template for the runs of a schedule.
+/// Template for the runs of a schedule or a search.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 pub struct RunTemplate {
     /// Labels and annotations of the runs.
     #[serde(default)]
     pub metadata: RunMetadata,
-    /// Spec of the runs, as in a `SoakRun`. `serviceAccountName` defaults to that of the schedule.
+    /// Spec of the runs, as in a `SoakRun`. `serviceAccountName` defaults to that of the schedule or search.
     #[schemars(schema_with = "super::step::schema::object")]
     pub spec: Value,
 }
@@ -221,32 +221,42 @@ impl SoakSchedule {
     }
 
     /// Returns the manifest of a run. `scheduled_at` is `None` if a user triggers the run.
-    ///
-    /// The owner reference has no `blockOwnerDeletion`, because it would require the permission to set finalizers on the schedule.
     pub fn run(&self, name: &str, scheduled_at: Option<DateTime<Utc>>) -> Value {
-        let RunTemplate { metadata: RunMetadata { labels, annotations }, spec } = &self.spec.run_template;
-        let (mut labels, mut annotations) = (labels.clone(), annotations.clone());
-        labels.insert(label::SCHEDULE.into(), self.name_any());
+        let mut run = self.spec.run_template.run(self, label::SCHEDULE, name, &self.spec.service_account_name);
         if let Some(at) = scheduled_at {
-            annotations.insert(label::SCHEDULED_AT.into(), at.to_rfc3339_opts(SecondsFormat::Secs, true));
-            let requester = format!("{}/{}", Self::plural(&()), self.name_any());
-            annotations.entry(label::REQUESTED_BY.into()).or_insert(requester);
+            let annotations = &mut run["metadata"]["annotations"];
+            annotations[label::SCHEDULED_AT] = at.to_rfc3339_opts(SecondsFormat::Secs, true).into();
+            if annotations[label::REQUESTED_BY].is_null() {
+                annotations[label::REQUESTED_BY] = format!("{}/{}", Self::plural(&()), self.name_any()).into();
+            }
         }
+        run
+    }
+}
+
+impl RunTemplate {
+    /// Returns the manifest of a run of `owner`, with the name of the owner in a label. `account` is the default service account.
+    ///
+    /// The owner reference has no `blockOwnerDeletion`, because it would require the permission to set finalizers on the owner.
+    pub fn run<K: Resource<DynamicType = ()>>(&self, owner: &K, label: &str, name: &str, account: &str) -> Value {
+        let Self { metadata: RunMetadata { labels, annotations }, spec } = self;
+        let mut labels = labels.clone();
+        labels.insert(label.into(), owner.name_any());
         let mut spec = spec.as_object().cloned().unwrap_or_else(Map::new);
-        spec.entry("serviceAccountName").or_insert_with(|| self.spec.service_account_name.clone().into());
+        spec.entry("serviceAccountName").or_insert_with(|| account.into());
         json!({
             "apiVersion": SoakRun::api_version(&()),
             "kind": SoakRun::kind(&()),
             "metadata": {
                 "name": name,
-                "namespace": self.namespace(),
+                "namespace": owner.namespace(),
                 "labels": labels,
                 "annotations": annotations,
                 "ownerReferences": [{
-                    "apiVersion": Self::api_version(&()),
-                    "kind": Self::kind(&()),
-                    "name": self.name_any(),
-                    "uid": self.uid(),
+                    "apiVersion": K::api_version(&()),
+                    "kind": K::kind(&()),
+                    "name": owner.name_any(),
+                    "uid": owner.uid(),
                     "controller": true,
                 }],
             },

@@ -5,3 +5,4 @@
 pub mod condition;
 pub mod injection;
 pub mod run;
+pub mod search;

@@ -30,6 +30,9 @@ use soak_plan::{
 
 pub(super) use results::{describe_activity, notes, variable};
 
+/// Part of the message of a load that the system under test has made fail.
+pub(crate) const STOPPED_BY_FAILURES: &str = "which reaches stopAtFailureRate";
+
 /// State of the loads, as the steps of the current phase see it.
 #[derive(Default)]
 pub(super) struct View {

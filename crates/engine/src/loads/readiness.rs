@@ -43,7 +43,7 @@ impl Decision<'_, '_> {
             && self.activation.is_ready
         {
             let (rate, error) = (format::value(rate, "%"), self.describe_error());
-            self.fail(&format!("{rate} of the recent requests failed, which reaches stopAtFailureRate{error}"));
+            self.fail(&format!("{rate} of the recent requests failed, {}{error}", super::STOPPED_BY_FAILURES));
         }
         let origin =
             self.activation.origin.and_then(DateTime::from_timestamp_millis).filter(|_| self.activation.step.is_some());

@@ -15,11 +15,12 @@ use crate::input::{
 };
 pub use kinds::Kinds;
 pub use roles::{render, scalar};
-use soak_api::{FailureInjectionSpec, SoakRunSpec, spec::soakschedule::SoakScheduleSpec};
+use soak_api::{FailureInjectionSpec, SoakRunSpec, SoakSearch, spec::soakschedule::SoakScheduleSpec};
 use soak_expr::Scope;
 use soak_plan::{
     Plan, PlanError,
     permissions::{self, Requirements},
+    search,
 };
 
 /// Values for the fields that a manifest leaves open.
@@ -79,13 +80,16 @@ pub fn accounts(object: &Value, templates: &Templates, target: &Target) -> Resul
             let schedule: SoakScheduleSpec = parse(spec)?;
             let mut run = schedule.run_template.spec.as_object().cloned().unwrap_or_default();
             run.entry("serviceAccountName").or_insert_with(|| schedule.service_account_name.clone().into());
-            let mut runs = for_run(&run.into(), "spec.runTemplate.spec.")?;
-            let mut own = account(schedule.service_account_name.clone(), permissions::for_schedule(&schedule));
-            if own.name != runs.name {
-                return Ok(vec![runs, own]);
-            }
-            runs.requirements.known.append(&mut own.requirements.known);
-            vec![runs]
+            let own = account(schedule.service_account_name.clone(), permissions::for_schedule(&schedule));
+            combine(for_run(&run.into(), "spec.runTemplate.spec.")?, own)
+        }
+        Some("SoakSearch") => {
+            let parsed = SoakSearch::new(owner, serde_json::from_value(spec.clone()).map_err(|it| PlanError::new("spec", it.to_string()))?);
+            let [first, last] = search::outer_runs(&parsed).map(|run| for_run(&run["spec"], "spec.runTemplate.spec."));
+            let (mut runs, mut further) = (first?, last?.requirements.known);
+            further.retain(|it| !runs.requirements.known.contains(it));
+            runs.requirements.known.append(&mut further);
+            combine(runs, account(parsed.spec.service_account_name.clone(), permissions::for_search(&parsed.spec)))
         }
         Some("FailureInjection") => {
             let injection: FailureInjectionSpec = parse(spec)?;
@@ -93,6 +97,15 @@ pub fn accounts(object: &Value, templates: &Templates, target: &Target) -> Resul
         }
         _ => Vec::new(),
     })
+}
+
+/// Returns the account of some runs and that of their owner, which can be the same.
+fn combine(mut runs: Account, mut owner: Account) -> Vec<Account> {
+    if owner.name != runs.name {
+        return vec![runs, owner];
+    }
+    runs.requirements.known.append(&mut owner.requirements.known);
+    vec![runs]
 }
 
 /// Returns the requirements of a run. They hold for each of its attempts and cycles, so no name depends on those.

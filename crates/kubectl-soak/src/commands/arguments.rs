@@ -4,7 +4,7 @@ use std::{convert::Infallible, ffi::OsString, path::PathBuf};
 
 use clap::{Args, Parser, Subcommand};
 
-use super::{get, start};
+use super::{get, search, start};
 use crate::{
     init::{Shape, WorkloadRef},
     output::print::DataFormat,
@@ -12,12 +12,12 @@ use crate::{
 use soak_api::Duration;
 
 const EXIT_CODES: &str = "Exit codes:
-  0  The command succeeded. If it waits for a run, the run has succeeded
+  0  The command succeeded. If it waits for a run, the run has succeeded. A search has an answer
   1  The command failed, a file is invalid, doctor found a problem, or the condition of --exit-code is met
   2  The arguments are invalid
-  3  The run failed: the system under test did not meet its criteria
-  4  The run ended without a verdict on the system: it was aborted, is inconclusive, could not start, or its environment failed
-  5  The run did not finish within --timeout";
+  3  The run failed: the system under test did not meet its criteria. A search has found that the candidate is slower
+  4  The run ended without a verdict on the system: it was aborted, is inconclusive, could not start, or its environment failed. A search has no answer
+  5  The run or search did not finish within --timeout";
 
 /// Start, watch and control soak runs, and create reports on them.
 #[derive(Debug, Parser)]
@@ -67,7 +67,7 @@ pub(super) enum Command {
     },
     /// Replace the deprecated names of an earlier release in files. Comments and formatting stay.
     Migrate(super::migrate::MigrateOptions),
-    /// Print the service account, the smallest roles and the bindings that runs, templates, schedules and injections need.
+    /// Print the service account, the smallest roles and the bindings that runs, templates, schedules, searches and injections need.
     Rbac(RbacOptions),
     /// Print the script with which kubectl completes commands, options and names. Save it as the executable file `kubectl_complete-soak` in a
     /// directory of your PATH.
@@ -110,6 +110,8 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         wait: WaitOptions,
     },
+    /// Start a search for the first bad version, the faults that a failure needs, the highest load or a slowdown, and follow it.
+    Search(Box<search::Options>),
     /// List runs, or show one run with its phases, steps, injections and alerts.
     #[command(visible_alias = "list")]
     Get {
@@ -131,7 +133,7 @@ pub(super) enum ClusterCommand {
     },
     /// Wait until a run has finished, and print its progress. The exit code shows whether the run succeeded.
     Wait {
-        /// Name of the run.
+        /// Name of the run, or soaksearch/NAME for a search.
         #[arg(value_parser = parse_run)]
         run: String,
         /// Maximum time to wait, such as 12h. Unlimited by default.
@@ -167,19 +169,19 @@ pub(super) enum ClusterCommand {
     },
     /// Suspend a run. Running steps finish, but no new steps start.
     Suspend {
-        /// Name of the run.
+        /// Name of the run, or soaksearch/NAME for a search.
         #[arg(value_parser = parse_run)]
         run: String,
     },
     /// Resume a run that a user or `holdOnFailure` has suspended.
     Resume {
-        /// Name of the run.
+        /// Name of the run, or soaksearch/NAME for a search.
         #[arg(value_parser = parse_run)]
         run: String,
     },
     /// Stop a run. Its faults are reverted, and its cleanup runs.
     Abort {
-        /// Name of the run.
+        /// Name of the run, or soaksearch/NAME for a search.
         #[arg(value_parser = parse_run)]
         run: String,
     },
@@ -203,7 +205,7 @@ pub(super) enum ClusterCommand {
     },
     /// Write a report on a run as HTML, Markdown, JSON, JUnit and CTRF.
     Report {
-        /// Name of the run.
+        /// Name of the run, or soaksearch/NAME for a search.
         #[arg(value_parser = parse_run)]
         run: String,
         #[command(flatten)]

@@ -23,7 +23,7 @@ use crate::{
 use soak_api::{Duration, Reason, RunState, checkpoint::RunPhase};
 
 /// Exit code for a run that failed.
-const FAILED: u8 = 3;
+pub(super) const FAILED: u8 = 3;
 
 /// Exit code for a run that says nothing about the system under test.
 pub(super) const NO_VERDICT: u8 = 4;
@@ -119,6 +119,14 @@ pub(super) async fn write_report(
     let mut report = report::create_report(records, baseline);
     Box::pin(super::artifacts::copy(cluster, &mut report, output)).await;
     let files = report::render_files(&report, records, baseline)?;
+    write_files(output, files)?;
+    report::format::missing_faults(&report).for_each(|warning| warn(format_args!("{warning}")));
+    print_cause(&report);
+    Ok(report::has_succeeded(&report))
+}
+
+/// Writes files into a directory, and prints their paths.
+pub(super) fn write_files(output: &Path, files: Vec<(&str, String)>) -> Result<(), CliError> {
     let failed = |path: PathBuf| move |source| CliError::Write { path, source };
     fs::create_dir_all(output).map_err(failed(output.to_owned()))?;
     for (name, content) in files {
@@ -126,9 +134,7 @@ pub(super) async fn write_report(
         fs::write(&path, content).map_err(failed(path.clone()))?;
         print(&format!("{}\n", path.display()))?;
     }
-    report::format::missing_faults(&report).for_each(|warning| warn(format_args!("{warning}")));
-    print_cause(&report);
-    Ok(report::has_succeeded(&report))
+    Ok(())
 }
 
 /// Prints the first sentence of a report to standard error, so that scripts still find the progress and the paths on standard output.

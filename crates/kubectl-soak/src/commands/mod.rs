@@ -20,6 +20,7 @@ mod migrate;
 mod rbac;
 mod records;
 mod reproduce;
+mod search;
 mod start;
 pub(crate) mod validate;
 mod wait;
@@ -53,7 +54,11 @@ pub fn main(arguments: Arguments) -> ExitCode {
         Err(CliError::OutputClosed) => ExitCode::SUCCESS,
         Err(error) => {
             warn(format_args!("error: {error}"));
-            if matches!(error, CliError::NotFinished(_)) { ExitCode::from(TIMEOUT) } else { ExitCode::FAILURE }
+            if matches!(error, CliError::NotFinished(_) | CliError::SearchNotFinished(_)) {
+                ExitCode::from(TIMEOUT)
+            } else {
+                ExitCode::FAILURE
+            }
         }
     }
 }
@@ -63,7 +68,10 @@ fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
     match arguments.command {
         Command::Cluster(command) => runtime()?.block_on(async {
             let cluster = Cluster::connect(arguments.cluster).await?;
-            Box::pin(run_on_cluster(command, &cluster)).await
+            match Box::pin(run_on_search(&command, &cluster)).await {
+                Some(result) => result,
+                None => Box::pin(run_on_cluster(command, &cluster)).await,
+            }
         }),
         Command::Rbac(options) => runtime()?.block_on(rbac::rbac(arguments.cluster, options)),
         Command::Validate { mut files, filename, permissions, output } => {
@@ -75,6 +83,27 @@ fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
         Command::Completion => print(complete::SCRIPT).map(|()| ExitCode::SUCCESS),
         Command::Complete { words } => print_raw(&complete::complete(words)).map(|()| ExitCode::SUCCESS),
     }
+}
+
+/// Runs a command whose argument names a search. Returns `None` for all other commands.
+async fn run_on_search(command: &ClusterCommand, cluster: &Cluster) -> Option<Result<ExitCode, CliError>> {
+    use ClusterCommand::{Abort, Report, Resume, Suspend, Wait};
+    use search::{control, is_search};
+    Some(match command {
+        Wait { run, timeout, report } if is_search(run) => search::wait(cluster, run, *timeout, report.clone()).await,
+        Suspend { run } if is_search(run) => control(cluster, run, json!({"suspend": true}), "suspended").await,
+        Resume { run } if is_search(run) => control(cluster, run, json!({"suspend": false}), "resumed").await,
+        Abort { run } if is_search(run) => control(cluster, run, json!({"abort": true}), "aborted").await,
+        Report { run, baseline, attempt, .. }
+            if is_search(run) && (baseline.run.is_some() || baseline.selector.is_some() || attempt.is_some()) =>
+        {
+            Err(CliError::InvalidRun("--attempt and the options for a baseline require the name of a run".into()))
+        }
+        Report { run, output, exit_code, .. } if is_search(run) => search::write_report(cluster, run, output)
+            .await
+            .map(|is_good| if *exit_code && !is_good { ExitCode::FAILURE } else { ExitCode::SUCCESS }),
+        _ => return None,
+    })
 }
 
 async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<ExitCode, CliError> {
@@ -101,6 +130,7 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
             let name = cluster.create_run(manifest).await?;
             started(&cluster, &name, "created", wait).await
         }
+        ClusterCommand::Search(options) => Box::pin(search::start(cluster, *options)).await,
         ClusterCommand::Get { run, watch, selector, all_namespaces, output } => {
             let selector = selector.unwrap_or_default();
             match (run, watch) {

@@ -87,7 +87,7 @@ pub fn from_file(path: &Path) -> Result<Value, CliError> {
 }
 
 /// Removes the fields that `kubectl get` prints, but that a new object can't have.
-fn without_server_fields(mut run: Value) -> Value {
+pub(super) fn without_server_fields(mut run: Value) -> Value {
     if let Some(metadata) = run["metadata"].as_object_mut() {
         for field in ["resourceVersion", "uid", "creationTimestamp", "generation", "managedFields"] {
             metadata.remove(field);

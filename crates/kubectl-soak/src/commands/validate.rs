@@ -12,11 +12,13 @@ use crate::{
     },
 };
 use soak_api::{
-    FailureInjectionSpec, SoakSchedule,
+    FailureInjectionSpec, SoakSchedule, SoakSearch,
     spec::fault::{FaultBody, FaultLifetime},
 };
 use soak_limits::clock;
-use soak_plan::{PlanError, injection::InjectionPlan, permissions::Requirement, run::template, schedule::CronSchedule};
+use soak_plan::{
+    PlanError, injection::InjectionPlan, permissions::Requirement, run::template, schedule::CronSchedule, search,
+};
 
 /// Result for one object.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -106,6 +108,7 @@ fn check(object: &Value, templates: &Templates) -> Vec<PlanError> {
         }
         "SoakTemplate" => parse(spec).and_then(|it| template::validate(&it)),
         "SoakSchedule" => return check_schedule(object, templates),
+        "SoakSearch" => return check_search(object, templates),
         _ => Err(PlanError::new("kind", format!("must be one of {}", schema::kinds().collect::<Vec<_>>().join(", ")))),
     };
     let run = if object["kind"] == "SoakTemplate" { ("spec.runSpec", &spec["runSpec"]) } else { ("spec", spec) };
@@ -115,7 +118,9 @@ fn check(object: &Value, templates: &Templates) -> Vec<PlanError> {
 /// Returns the warnings about a run, or about the run that a schedule or a template with its defaults creates.
 fn warnings(object: &Value, templates: &Templates) -> Vec<PlanError> {
     let (path, mut spec) = match object["kind"].as_str() {
-        Some("SoakSchedule") => ("spec.runTemplate.spec.", object["spec"]["runTemplate"]["spec"].clone()),
+        Some("SoakSchedule" | "SoakSearch") => {
+            ("spec.runTemplate.spec.", object["spec"]["runTemplate"]["spec"].clone())
+        }
         Some("SoakTemplate") => ("spec.runSpec.", json!({"templateRef": {"name": object["metadata"]["name"]}})),
         _ => ("spec.", object["spec"].clone()),
     };
@@ -175,6 +180,29 @@ fn check_schedule(object: &Value, templates: &Templates) -> Vec<PlanError> {
             .map(|it| PlanError::new(format!("spec.runTemplate.{}", it.path), it.problem)),
     );
     problems
+}
+
+/// Checks a search and the runs at its ends. Without its template, only the search itself can be checked.
+fn check_search(object: &Value, templates: &Templates) -> Vec<PlanError> {
+    let parsed: SoakSearch = match serde_json::from_value(object.clone()) {
+        Ok(parsed) => parsed,
+        Err(error) => return vec![PlanError::new("spec", error.to_string())],
+    };
+    let template = search::template_name(&parsed).map(|name| templates.get(name));
+    let is_complete = !matches!(template, Some(None));
+    let question = search::check(&parsed)
+        .and_then(|()| if is_complete { search::check_parameters(&parsed, template.flatten()) } else { Ok(()) });
+    if let Err(error) = question {
+        return vec![error];
+    }
+    let problems = search::outer_runs(&parsed).iter().map(|run| check(run, templates)).find(|it| !it.is_empty());
+    match problems {
+        Some(problems) => {
+            problems.into_iter().map(|it| PlanError::new(format!("spec.runTemplate.{}", it.path), it.problem)).collect()
+        }
+        None if is_complete => search::validate(&parsed, template.flatten()).err().into_iter().collect(),
+        None => Vec::new(),
+    }
 }
 
 /// Values of a manifest with their paths.
@@ -301,6 +329,7 @@ mod tests {
             "hub-switchover",
             "raft-resilience",
             "raft-resilience/scenarios",
+            "search",
             "shop",
         ];
         let checked = validate(&manifest::read(&directories.map(|directory| examples.join(directory))).unwrap(), false);
@@ -357,6 +386,27 @@ mod tests {
         assert!(found.starts_with("a.yaml:6: SoakSchedule a: spec.schedule: `0 25 * * *` is invalid"), "{found}");
         let found = schedule(&format!("  schedule: '@daily'\n{}", template.replace("cycles: 1", "cycles: 0")));
         assert_eq!(found, "a.yaml:9: SoakSchedule a: spec.runTemplate.spec.cycles: must be at least 1\n");
+    }
+
+    #[test]
+    fn search_and_its_runs_are_checked() {
+        let search = |question: &str, cycles: u32| {
+            lines(&format!(
+                "{{apiVersion: soak.dev/v1alpha1, kind: SoakSearch, metadata: {{name: a}}, spec: {{serviceAccountName: soak, {question} \
+                 runTemplate: {{spec: {{cycles: {cycles}, parameters: [{{name: tag, value: a}}], \
+                 phases: [{{name: p, steps: [{{name: s, sleep: {{duration: 1s}}}}]}}]}}}}}}}}"
+            ))
+        };
+        let valid = "firstBad: {parameter: tag, values: [a, b]},";
+        for (found, expected) in [
+            (search(valid, 1), "SoakSearch a: valid"),
+            (search(valid, 0), "spec.runTemplate.spec.cycles: must be at least 1"),
+            (search("", 1), "exactly one of firstBad"),
+            (search(&valid.replace("tag", "image"), 1), "spec.firstBad.parameter: must be a parameter"),
+            (search("minimalFaults: {},", 1), "spec.minimalFaults: the run must have its faults in injections"),
+        ] {
+            assert!(found.contains(expected), "{found}");
+        }
     }
 
     #[test]

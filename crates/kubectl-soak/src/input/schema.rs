@@ -58,6 +58,12 @@ fn object_fields() -> Value {
     })
 }
 
+/// Returns the rules of a schema, except for those that compare a changed object with the stored one.
+fn rules_for_new_objects(schema: &Value) -> impl Iterator<Item = &Value> {
+    let rules = schema["x-kubernetes-validations"].as_array().into_iter().flatten();
+    rules.filter(|rule| !rule["rule"].as_str().unwrap_or_default().contains("oldSelf"))
+}
+
 /// Schema of a kind.
 struct Schema {
     schema: Value,
@@ -124,7 +130,7 @@ pub fn check(object: &Value) -> Vec<PlanError> {
     if problems.is_empty() {
         let mut rules = HashMap::new();
         visit(schema, &object, "", &mut |schema, value, path| {
-            for rule in schema["x-kubernetes-validations"].as_array().into_iter().flatten() {
+            for rule in rules_for_new_objects(schema) {
                 let source = rule["rule"].as_str().unwrap_or_default();
                 let parsed =
                     rules.entry(source).or_insert_with(|| Condition::parse(source, &VariableNames::new(["self"])));
@@ -302,7 +308,7 @@ mod tests {
     #[test]
     fn all_schemas_and_rules_are_supported() {
         fn check_rules(schema: &Value) {
-            for rule in schema["x-kubernetes-validations"].as_array().into_iter().flatten() {
+            for rule in rules_for_new_objects(schema) {
                 let source = rule["rule"].as_str().unwrap();
                 Condition::parse(source, &VariableNames::new(["self"]))
                     .unwrap_or_else(|error| panic!("{source}: {error}"));
@@ -313,7 +319,7 @@ mod tests {
                 _ => {}
             }
         }
-        assert_eq!(kinds().count(), 4);
+        assert_eq!(kinds().count(), 5);
         for (kind, Schema { schema, .. }) in SCHEMAS.iter() {
             jsonschema::validator_for(schema).unwrap_or_else(|error| panic!("{kind}: {error}"));
             check_rules(schema);

@@ -17,6 +17,7 @@ mod markdown;
 mod monitors;
 mod page;
 mod records;
+pub mod search;
 mod series;
 mod statistics;
 pub(crate) mod test_results;

@@ -22,7 +22,10 @@ use soak_api::{
     FailureInjectionSpec, SoakRunSpec,
     checkpoint::SectionKind,
     names::{GROUP, VERSION},
-    spec::soakschedule::{ConcurrencyPolicy, SoakScheduleSpec},
+    spec::{
+        soakschedule::{ConcurrencyPolicy, SoakScheduleSpec},
+        soaksearch::SoakSearchSpec,
+    },
 };
 use soak_expr::Scope;
 
@@ -85,6 +88,16 @@ pub fn for_schedule(spec: &SoakScheduleSpec) -> Requirements {
     found.collector("the history limits", "", &scope).add(&["delete"], &runs);
     if spec.concurrency_policy == ConcurrencyPolicy::Replace {
         found.collector("spec.concurrencyPolicy", "", &scope).add(&["patch"], &runs);
+    }
+    found
+}
+
+/// Returns the permissions with which a search manages its runs and sends its notification.
+pub fn for_search(spec: &SoakSearchSpec) -> Requirements {
+    let (mut found, scope) = (Requirements::default(), Scope::new());
+    found.collector("spec.runTemplate", "", &scope).add(&["create", "patch", "delete"], &own_kind("SoakRun"));
+    if let Some(receiver) = &spec.notifications {
+        found.collector("spec.notifications", "", &scope).add(&["get"], &Objects::secret(&receiver.secret_name));
     }
     found
 }

@@ -11,7 +11,7 @@ mod for_each;
 mod injections;
 mod loads;
 pub mod names;
-mod notifications;
+pub(crate) mod notifications;
 mod phase;
 mod references;
 pub mod scope;

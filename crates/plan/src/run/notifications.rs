@@ -1,8 +1,13 @@
 //! Checks of the template for notifications. It is evaluated for each notification, so the plan doesn't contain it.
 
+use std::collections::BTreeMap;
+
 use super::references::KnownNames;
 use crate::PlanError;
-use soak_api::spec::notifications::{Notifications, ReceiverType};
+use soak_api::{
+    SoakRunSpec,
+    spec::notifications::{Notifications, ReceiverType},
+};
 use soak_expr::{VariableNames, check_json};
 
 /// Fields of the variable `notification`.
@@ -36,4 +41,10 @@ pub(super) fn check(notifications: Option<&Notifications>, names: &KnownNames<'_
     check_json(body, &VariableNames::new([NOTIFICATION_FIELDS.0, "run", "params"]))
         .map_err(|(field, error)| PlanError::expression(format!("{path}.{field}"), &error))?;
     names.check_json_references(body, path)
+}
+
+/// Returns an error if the body of a search's notification is invalid. A search has no parameters.
+pub(crate) fn check_for_search(notifications: Option<&Notifications>) -> Result<(), PlanError> {
+    let (spec, parameters) = (SoakRunSpec::default(), BTreeMap::new());
+    check(notifications, &KnownNames::new(&parameters, None, &spec)?)
 }

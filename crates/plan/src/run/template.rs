@@ -273,7 +273,7 @@ fn merge_parameters(declared: &[TemplateParameter], run: &SoakRunSpec) -> Result
 }
 
 /// Checks the value of a parameter. If the value is invalid, returns a description with the accepted values.
-fn check_value(parameter: &TemplateParameter, value: &str) -> Result<(), String> {
+pub(crate) fn check_value(parameter: &TemplateParameter, value: &str) -> Result<(), String> {
     let TemplateParameter { name: _, description: _, type_, default: _, allowed_values, minimum, maximum, rule } =
         parameter;
     let shown: String = value.chars().take(40).collect();

@@ -1,4 +1,4 @@
-//! Runs of all schedules, from the watch of runs.
+//! Runs of all schedules or all searches, from the watch of runs.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -13,42 +13,46 @@ use parking_lot::Mutex;
 
 use crate::controller::{
     driver::wakeups::Wakeups,
-    watched::{Cached, run::CachedRun},
+    watched::{Cached, Watched, run::CachedRun},
 };
-use soak_api::SoakSchedule;
 use soak_engine::schedule::RunObservation;
 
-/// Run with its schedule.
-#[derive(Clone)]
-struct OwnedRun {
-    schedule: ObjectRef<Cached<SoakSchedule>>,
-    schedule_uid: String,
+/// Run with its owner.
+struct OwnedRun<K: Watched> {
+    owner: ObjectRef<Cached<K>>,
+    owner_uid: String,
     resource_version: String,
     observation: RunObservation,
 }
 
 /// Runs by UID.
-type RunsByUid = HashMap<String, OwnedRun>;
+type RunsByUid<K> = HashMap<String, OwnedRun<K>>;
 
-#[derive(Default)]
-struct Inner {
-    runs: RunsByUid,
+struct Inner<K: Watched> {
+    runs: RunsByUid<K>,
     /// Runs of an incomplete list.
-    listed: RunsByUid,
+    listed: RunsByUid<K>,
     complete: bool,
 }
 
-/// Runs that schedules own. A schedule is reconciled when an observation of one of its runs has changed. Clones share
+/// Runs that objects of one kind own. An owner is reconciled when an observation of one of its runs has changed. Clones share
 /// the state.
-#[derive(Clone, Default)]
-pub struct OwnedRuns {
-    inner: Arc<Mutex<Inner>>,
-    wakeups: Wakeups<Cached<SoakSchedule>>,
+#[derive(Clone)]
+pub struct OwnedRuns<K: Watched> {
+    inner: Arc<Mutex<Inner<K>>>,
+    wakeups: Wakeups<Cached<K>>,
 }
 
-impl OwnedRuns {
-    /// Returns the queue of schedules to reconcile.
-    pub fn wakeups(&self) -> Wakeups<Cached<SoakSchedule>> {
+impl<K: Watched> Default for OwnedRuns<K> {
+    fn default() -> Self {
+        let inner = Inner { runs: HashMap::new(), listed: HashMap::new(), complete: false };
+        Self { inner: Arc::new(Mutex::new(inner)), wakeups: Wakeups::default() }
+    }
+}
+
+impl<K: Watched> OwnedRuns<K> {
+    /// Returns the queue of owners to reconcile.
+    pub fn wakeups(&self) -> Wakeups<Cached<K>> {
         self.wakeups.clone()
     }
 
@@ -57,12 +61,12 @@ impl OwnedRuns {
         self.inner.lock().complete
     }
 
-    /// Returns the runs of a schedule with their resource versions. Runs in other namespaces can name the schedule as their owner, but it
+    /// Returns the runs of an owner with their resource versions. Runs in other namespaces can name that owner, but it
     /// doesn't own them.
-    pub fn get(&self, namespace: &str, schedule_uid: &str) -> Vec<(RunObservation, String)> {
+    pub fn get(&self, namespace: &str, owner_uid: &str) -> Vec<(RunObservation, String)> {
         let inner = self.inner.lock();
         let is_owned =
-            |run: &&OwnedRun| run.schedule_uid == schedule_uid && run.schedule.namespace.as_deref() == Some(namespace);
+            |run: &&OwnedRun<K>| run.owner_uid == owner_uid && run.owner.namespace.as_deref() == Some(namespace);
         let runs = inner.runs.values().filter(is_owned);
         runs.map(|run| (run.observation.clone(), run.resource_version.clone())).collect()
     }
@@ -82,40 +86,40 @@ impl OwnedRuns {
                 *complete = true;
                 let uids: HashSet<&String> = before.keys().chain(runs.keys()).collect();
                 for uid in uids {
-                    self.wake_schedules(before.get(uid), runs.get(uid));
+                    self.wake_owners(before.get(uid), runs.get(uid));
                 }
             }
             Event::Apply(run) => {
                 let uid = run.meta().uid.clone().unwrap_or_default();
                 let now = owned_run(run);
                 let before = runs.remove(&uid);
-                self.wake_schedules(before.as_ref(), now.as_ref());
+                self.wake_owners(before.as_ref(), now.as_ref());
                 runs.extend(now.map(|run| (uid, run)));
             }
             Event::Delete(run) => {
                 let before = run.meta().uid.as_ref().and_then(|uid| runs.remove(uid));
-                self.wake_schedules(before.as_ref(), None);
+                self.wake_owners(before.as_ref(), None);
             }
         }
     }
 
-    fn wake_schedules(&self, before: Option<&OwnedRun>, now: Option<&OwnedRun>) {
+    fn wake_owners(&self, before: Option<&OwnedRun<K>>, now: Option<&OwnedRun<K>>) {
         if before.map(|run| &run.observation) == now.map(|run| &run.observation) {
             return;
         }
-        let before = before.filter(|before| now.is_none_or(|now| now.schedule != before.schedule));
+        let before = before.filter(|before| now.is_none_or(|now| now.owner != before.owner));
         for run in [before, now].into_iter().flatten() {
-            self.wakeups.add(run.schedule.clone());
+            self.wakeups.add(run.owner.clone());
         }
     }
 }
 
-fn owned_run(run: &CachedRun) -> Option<OwnedRun> {
-    let (name, uid) = run.schedule()?;
+fn owned_run<K: Watched>(run: &CachedRun) -> Option<OwnedRun<K>> {
+    let (name, uid) = run.owner::<K>()?;
     let metadata = run.meta();
     Some(OwnedRun {
-        schedule: ObjectRef::new(name).within(metadata.namespace.as_deref().unwrap_or_default()),
-        schedule_uid: uid.to_owned(),
+        owner: ObjectRef::new(name).within(metadata.namespace.as_deref().unwrap_or_default()),
+        owner_uid: uid.to_owned(),
         resource_version: metadata.resource_version.clone().unwrap_or_default(),
         observation: run.observation()?,
     })
@@ -138,7 +142,7 @@ mod tests {
 
     #[test]
     fn schedule_is_woken_only_by_relevant_run_changes() {
-        let owned = OwnedRuns::default();
+        let owned = OwnedRuns::<soak_api::SoakSchedule>::default();
         let woken = || owned.wakeups().take().into_iter().map(|it| it.name).collect::<Vec<_>>();
         owned.handle_event(&Event::Init);
         owned.handle_event(&Event::InitApply(run("a", Some("s"), "Running", "1")));

@@ -1,4 +1,4 @@
-//! Cache of failed tasks of a schedule between two reconciles. After a restart, the operator tries these tasks
+//! Cache of failed tasks of a schedule or search between two reconciles. After a restart, the operator tries these tasks
 //! immediately.
 
 use std::{
@@ -15,15 +15,16 @@ use crate::controller::driver::{
 use soak_engine::schedule::Problem;
 
 /// Delays after errors and failed tasks.
-pub(super) const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_mins(1) };
+pub(crate) const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_mins(1) };
 
-/// Task of a schedule.
+/// Task of a schedule or search.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Task {
+pub(crate) enum Task {
     Validate,
     Create,
     Abort(String),
     Delete(String),
+    Notify,
 }
 
 #[derive(Default)]
@@ -32,63 +33,63 @@ struct Inner {
     problems: HashMap<Task, Problem>,
 }
 
-/// Cache of one schedule.
+/// Cache of one schedule or search.
 #[derive(Default)]
-pub struct ScheduleCache(Mutex<Inner>, ReconcileFailures);
+pub struct OwnerCache(Mutex<Inner>, ReconcileFailures);
 
-impl AsRef<ReconcileFailures> for ScheduleCache {
+impl AsRef<ReconcileFailures> for OwnerCache {
     fn as_ref(&self) -> &ReconcileFailures {
         &self.1
     }
 }
 
-impl ScheduleCache {
+impl OwnerCache {
     /// Removes all failures if the spec has changed, because they don't apply to the new spec.
-    pub(super) fn reset_if_changed(&self, generation: i64, observed: i64) {
+    pub(crate) fn reset_if_changed(&self, generation: i64, observed: i64) {
         if generation != observed {
             self.retain_tasks(&[]);
         }
     }
 
     /// Returns whether a failed task is in backoff.
-    pub(super) fn is_backing_off(&self, task: &Task) -> bool {
+    pub(crate) fn is_backing_off(&self, task: &Task) -> bool {
         self.0.lock().failed_tasks.is_backing_off(task)
     }
 
     /// Records the failure of a task. Returns whether the problem is new.
-    pub(super) fn record_failure(&self, task: Task, problem: Problem) -> bool {
+    pub(crate) fn record_failure(&self, task: Task, problem: Problem) -> bool {
         let mut inner = self.0.lock();
         inner.failed_tasks.record(task.clone(), BACKOFF);
         inner.problems.insert(task, problem.clone()) != Some(problem)
     }
 
-    pub(super) fn record_success(&self, task: &Task) {
+    pub(crate) fn record_success(&self, task: &Task) {
         let mut inner = self.0.lock();
         inner.failed_tasks.remove(task);
         inner.problems.remove(task);
     }
 
     /// Returns the problem of a failed task.
-    pub(super) fn problem(&self, task: &Task) -> Option<Problem> {
+    pub(crate) fn problem(&self, task: &Task) -> Option<Problem> {
         self.0.lock().problems.get(task).cloned()
     }
 
     /// Returns a problem with the deletion or abortion of runs.
-    pub(super) fn upkeep_problem(&self) -> Option<Problem> {
+    pub(crate) fn upkeep_problem(&self) -> Option<Problem> {
         let inner = self.0.lock();
         let mut problems = inner.problems.iter();
         problems.find(|(task, _)| matches!(task, Task::Abort(_) | Task::Delete(_))).map(|(_, problem)| problem.clone())
     }
 
     /// Removes the failures of tasks that are no longer requested.
-    pub(super) fn retain_tasks(&self, requested: &[Task]) {
+    pub(crate) fn retain_tasks(&self, requested: &[Task]) {
         let mut inner = self.0.lock();
         inner.failed_tasks.retain(|task, _| requested.contains(task));
         inner.problems.retain(|task, _| requested.contains(task));
     }
 
     /// Returns the time until the next retry.
-    pub(super) fn next_retry(&self) -> Option<Duration> {
+    pub(crate) fn next_retry(&self) -> Option<Duration> {
         let now = Instant::now();
         self.0.lock().failed_tasks.due().map(|due| due.saturating_duration_since(now)).min()
     }
@@ -100,7 +101,7 @@ mod tests {
 
     #[test]
     fn failure_counts_only_for_the_spec_that_failed() {
-        let cache = ScheduleCache::default();
+        let cache = OwnerCache::default();
         let problem = Problem { reason: "InvalidSpec".into(), message: "refused".into() };
         assert!(cache.record_failure(Task::Validate, problem.clone()));
         cache.reset_if_changed(1, 1);

@@ -1,0 +1,1 @@
+injections: [kill-leader, slow-disk, partition]

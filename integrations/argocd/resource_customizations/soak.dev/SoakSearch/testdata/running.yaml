@@ -1,0 +1,9 @@
+apiVersion: soak.dev/v1alpha1
+kind: SoakSearch
+metadata: {name: bug, generation: 1}
+spec: {serviceAccountName: soak}
+status:
+  observedGeneration: 1
+  phase: Running
+  reason: Running
+  message: Run bug-4f2a1-1 tests 8
