@@ -10,6 +10,7 @@ DESCRIPTIONS = {
     "drops": "share of the WebSockets that are dropped",
     "skew": "share of the documents whose chunks all go into the first partition",
     "delay": "seconds that each operation waits",
+    "slots": "number of operations that can wait for the delay at the same time, which a pod reads at its start",
     "pool": "share of the memory pool that is reserved",
 }
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 
 from . import metrics, strategies, telemetry
 from .switches import Switches
@@ -19,6 +19,7 @@ class Worker:
     def __init__(self, switches: Switches) -> None:
         self._switches = switches
         self._reserved = 0
+        self._slots = asyncio.Semaphore(int(switches["slots"])) if switches["slots"] >= 1 else nullcontext()
         metrics.POOL_SIZE.set(POOL_BYTES)
         metrics.POOL_USAGE.set_function(self._usage)
 
@@ -44,5 +45,6 @@ class Worker:
 
     async def split(self, text: str, strategy: str) -> list[strategies.Chunk]:
         with telemetry.span(f"split {strategy}"):
-            await asyncio.sleep(self._switches["delay"])
+            async with self._slots:
+                await asyncio.sleep(self._switches["delay"])
             return await asyncio.to_thread(strategies.split, text, strategy, self._switches["slow"])

@@ -182,6 +182,10 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
         Command::Example { name, cluster, scenario, .. } if name == examples::raft::NAME => {
             examples::raft::run(&cluster::up(&cluster::Options::named(&cluster))?, scenario.as_deref())
         }
+        Command::Example { name, cluster, scenario, .. } if name == examples::search::NAME => {
+            ensure!(scenario.is_none(), "--scenario: this example has no scenarios");
+            examples::search::run(&cluster::up(&cluster::Options::named(&cluster))?)
+        }
         Command::Example { name, cluster, scenario, .. } => {
             let names = examples::NAMES.join(", ");
             ensure!(name == examples::etcd_restart::NAME, "example {name} does not exist; must be one of {names}");

@@ -7,8 +7,10 @@ pub(crate) mod first_soak;
 pub(crate) mod hub_switchover;
 pub(crate) mod manifests;
 pub(crate) mod raft;
+pub(crate) mod search;
 pub(crate) mod soak;
 pub(crate) mod web_service;
 
 /// Names that `cargo xtask example` accepts.
-pub const NAMES: [&str; 5] = [etcd_restart::NAME, raft::NAME, ci_soak::NAME, hub_switchover::NAME, web_service::NAME];
+pub const NAMES: [&str; 6] =
+    [etcd_restart::NAME, raft::NAME, ci_soak::NAME, hub_switchover::NAME, web_service::NAME, search::NAME];

@@ -25,13 +25,19 @@ const CHROMIUM: &str = "usr/lib/chromium";
 
 /// Builds all images except that of the browser, and loads them into a cluster.
 pub fn load(cluster: &Running) -> Result<()> {
-    // The other libraries of PostgreSQL are part of each Debian system, or dependencies of these.
-    tools::install(&[("/usr/share/doc/libpq5", "libpq5"), ("/usr/share/doc/libxml2", "libxml2")])?;
+    load_core(cluster)?;
     let jaeger = tools::install_from_conda("jaeger", JAEGER_VERSION, "jaeger-all-in-one")?;
     cluster.load_image(&image::build(&server("jaeger", &jaeger))?)?;
-    cluster.load_image(&servers::versitygw(NAME)?)?;
     cluster.load_image(&servers::prometheus(NAME)?)?;
-    [operator_image::for_tests, load_images::locust, toxiproxy::build, alertmanager, postgres, service]
+    [load_images::locust, alertmanager].into_iter().try_for_each(|build| cluster.load_image(&build()?))
+}
+
+/// Builds the images of the service, its storage and the operator, and loads them into a cluster.
+pub fn load_core(cluster: &Running) -> Result<()> {
+    // The other libraries of PostgreSQL are part of each Debian system, or dependencies of these.
+    tools::install(&[("/usr/share/doc/libpq5", "libpq5"), ("/usr/share/doc/libxml2", "libxml2")])?;
+    cluster.load_image(&servers::versitygw(NAME)?)?;
+    [operator_image::for_tests, toxiproxy::build, postgres, service]
         .into_iter()
         .try_for_each(|build| cluster.load_image(&build()?))
 }

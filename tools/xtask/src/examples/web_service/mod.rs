@@ -24,6 +24,8 @@ use figures::Outcome;
 use run::Run;
 use scenarios::Scenario;
 
+pub use images::load_core as load_core_images;
+
 /// Name of the example, its directory and its namespace.
 pub const NAME: &str = "web-service";
 /// Namespace and service account of the node helpers.
