@@ -112,10 +112,13 @@ pub struct Comparison {
     "[has(self.firstBad), has(self.minimalFaults), has(self.capacity), has(self.comparison)].filter(it, it).size() == 1",
     "exactly one of firstBad, minimalFaults, capacity and comparison is required"
 ))]
+// The API server can't estimate the cost of comparing optional values.
 #[x_kube(validation = (
-    "self.?firstBad == oldSelf.?firstBad && self.?minimalFaults == oldSelf.?minimalFaults && self.?capacity == oldSelf.?capacity \
-     && self.?comparison == oldSelf.?comparison && self.confidencePercent == oldSelf.confidencePercent \
-     && self.runTemplate == oldSelf.runTemplate",
+    "has(self.firstBad) == has(oldSelf.firstBad) && has(self.minimalFaults) == has(oldSelf.minimalFaults) \
+     && has(self.capacity) == has(oldSelf.capacity) && (!has(self.firstBad) || self.firstBad == oldSelf.firstBad) \
+     && (!has(self.minimalFaults) || self.minimalFaults == oldSelf.minimalFaults) \
+     && (!has(self.capacity) || self.capacity == oldSelf.capacity) && (!has(self.comparison) || self.comparison == oldSelf.comparison) \
+     && self.confidencePercent == oldSelf.confidencePercent && self.runTemplate == oldSelf.runTemplate",
     "the question, runTemplate and confidencePercent can't be changed; create a new search"
 ))]
 pub struct SoakSearchSpec {

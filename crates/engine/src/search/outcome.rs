@@ -67,7 +67,8 @@ fn failure(state: &RunState) -> Option<(String, u32)> {
     if state.cycles.failed > state.infrastructure_failures {
         let cycle = state.recent_cycles.iter().rfind(|cycle| cycle.outcome == Outcome::Failed);
         let (reason, message) = cycle.and_then(|cycle| cycle.failure()).unwrap_or((state.reason.clone(), ""));
-        let step = message.strip_prefix("step ").and_then(|rest| rest.split([':', ' ']).next());
+        // The message starts with the phase, as in `restart: step order: ...`.
+        let step = message.splitn(3, ": ").take(2).find_map(|part| part.strip_prefix("step ")?.split(' ').next());
         let group = step.map_or_else(|| reason.to_string(), |step| format!("{reason} in step {step}"));
         return Some((group, state.cycles.succeeded));
     }

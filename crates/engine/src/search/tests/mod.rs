@@ -22,7 +22,7 @@ fn failed_in(step: &str) -> RunState {
     let cycle = CycleSummary {
         number: 1,
         outcome: Outcome::Failed,
-        reason: format!("NonZeroExit: step {step}: exit code 1"),
+        reason: format!("NonZeroExit: buy: step {step}: exit code 1"),
         started_at: DateTime::UNIX_EPOCH,
         duration_milliseconds: 1,
         digest: String::new(),
