@@ -60,7 +60,9 @@ impl<'a> SearchMachine<'a> {
     pub(super) fn stop_runs(&mut self) {
         let active: Vec<_> =
             self.active_runs().iter().filter_map(|it| self.observed(&self.status.runs[*it].name)).collect();
-        active.iter().for_each(|run| self.abort(run));
+        for run in &active {
+            self.abort(run);
+        }
         // The error with which a run can't be created must remain visible until the other run of its pair has finished.
         if active.is_empty() {
             let missing = self.status.runs.iter_mut().filter(|run| run.outcome.is_none());

@@ -84,7 +84,10 @@ pub fn accounts(object: &Value, templates: &Templates, target: &Target) -> Resul
             combine(for_run(&run.into(), "spec.runTemplate.spec.")?, own)
         }
         Some("SoakSearch") => {
-            let parsed = SoakSearch::new(owner, serde_json::from_value(spec.clone()).map_err(|it| PlanError::new("spec", it.to_string()))?);
+            let parsed = SoakSearch::new(
+                owner,
+                serde_json::from_value(spec.clone()).map_err(|it| PlanError::new("spec", it.to_string()))?,
+            );
             let [first, last] = search::outer_runs(&parsed).map(|run| for_run(&run["spec"], "spec.runTemplate.spec."));
             let (mut runs, mut further) = (first?, last?.requirements.known);
             further.retain(|it| !runs.requirements.known.contains(it));

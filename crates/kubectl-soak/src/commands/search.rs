@@ -161,7 +161,9 @@ impl Options {
             ("capacity", self.capacity.clone()),
             ("comparison", comparison),
         ] {
-            question.into_iter().for_each(|question| spec[field] = question);
+            if let Some(question) = question {
+                spec[field] = question;
+            }
         }
         // The name of a search has at most 50 characters, of which the API server generates 5.
         let prefix: String = template.chars().take(44).collect();

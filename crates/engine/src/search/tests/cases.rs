@@ -64,9 +64,12 @@ fn minimal_faults_are_found_after_empty_set() {
 #[test]
 fn capacity_has_bounds_and_values_of_checks() {
     let search = |capacity| {
-        World::new(loads()).complete(|load, _| match load > capacity {
-            true => with_check(ended(RunPhase::Failed, Reason::CriteriaNotMet), Outcome::Failed, 3.0),
-            false => with_check(succeeded(), Outcome::Succeeded, 0.5),
+        World::new(loads()).complete(|load, _| {
+            if load > capacity {
+                with_check(ended(RunPhase::Failed, Reason::CriteriaNotMet), Outcome::Failed, 3.0)
+            } else {
+                with_check(succeeded(), Outcome::Succeeded, 0.5)
+            }
         })
     };
     let world = search(300);
