@@ -16,7 +16,7 @@ use crate::{
     bench,
     checks::{audit, faults, installation, integrations, linters, text},
     cluster::{self, Running},
-    examples::{ci_soak, hub_switchover, raft, web_service},
+    examples::{ci_soak, hub_switchover, raft, search, web_service},
     generate,
     images::{load_images, operator_image, toxiproxy},
     tools, workspace,
@@ -27,6 +27,7 @@ const CLUSTER: &str = "test";
 /// Cluster for the example web-service, whose measurements need the whole machine.
 const WEB_SERVICE_CLUSTER: &str = "service";
 const RAFT_CLUSTER: &str = "raft";
+const SEARCH_CLUSTER: &str = "search";
 /// Cluster for the chart, whose operator and CRDs affect all namespaces.
 const CHART_CLUSTER: &str = "chart";
 /// Cluster for the integrations, which add an API and a firewall.
@@ -82,7 +83,7 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the integrations, the installation, the chart on older versions of Kubernetes, the examples ci-soak, hub-switchover, raft-resilience and web-service, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the integrations, the installation, the chart on older versions of Kubernetes, the examples ci-soak, hub-switchover, raft-resilience, search and web-service, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
     pub all: bool,
 }
@@ -164,6 +165,7 @@ fn all(options: &Options) -> Result<()> {
         with_cluster(WEB_SERVICE_CLUSTER, options, |cluster| {
             part("web service", || web_service::run(cluster, None, true))
         })?;
+        with_cluster(SEARCH_CLUSTER, options, |cluster| part("search", || search::run(cluster)))?;
     }
     campaign(options)
 }
