@@ -95,7 +95,9 @@ async fn each_panel_has_data_and_state_returns_after_restart() {
     let schedules = kube::Api::<soak_api::SoakSchedule>::namespaced(namespace.client.clone(), &namespace.name);
     let patch = kube::api::Patch::Merge(json!({"status": {"lastScheduleTime": Utc::now()}}));
     schedules.patch_status("nightly", &kube::api::PatchParams::default(), &patch).await.unwrap();
-    for query in queries(&namespace.name) {
+    let (of_searches, others): (Vec<_>, Vec<_>) =
+        queries(&namespace.name).into_iter().partition(|it| it.contains("soak_search_"));
+    for query in others {
         wait_for(&format!("data of {query}"), || async { has_data(port, &query, since).await.then_some(()) }).await;
     }
 
@@ -118,5 +120,15 @@ async fn each_panel_has_data_and_state_returns_after_restart() {
     operator.kill();
     let _operator = start();
     wait_for("the same series", || async { state().await.filter(|after| *after == before) }).await;
+
+    let steps = json!([{"name": "s", "assert": {"conditions": [{"expression": "params.version == 'good'"}]}}]);
+    let run = json!({"cycles": 1, "parameters": [{"name": "version", "value": ""}], "phases": [{"name": "p", "steps": steps}]});
+    let spec = json!({"serviceAccountName": "soak", "firstBad": {"parameter": "version", "values": ["good", "bad"]}, "runTemplate": {"spec": run}});
+    let searches = kube::Api::namespaced(namespace.client.clone(), &namespace.name);
+    let search = soak_api::SoakSearch::new("bug", serde_json::from_value(spec).unwrap());
+    searches.create(&kube::api::PostParams::default(), &search).await.unwrap();
+    for query in of_searches {
+        wait_for(&format!("data of {query}"), || async { has_data(port, &query, since).await.then_some(()) }).await;
+    }
     web.namespace.delete().await;
 }

@@ -39,6 +39,7 @@ fn problem(name: &str, example: Value) -> Option<String> {
             spec[field] = example[field].clone();
             spec
         }
+        _ if kind == "soaksearch" => json!({path.trim_start_matches("spec."): example}),
         "spec.phases.steps" => steps(example["steps"].clone()),
         _ if path.starts_with("spec.phases.steps.") => steps(example),
         _ => example,

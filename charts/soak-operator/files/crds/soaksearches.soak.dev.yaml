@@ -259,7 +259,7 @@ spec:
             - message: exactly one of firstBad, minimalFaults, capacity and comparison is required
               rule: '[has(self.firstBad), has(self.minimalFaults), has(self.capacity), has(self.comparison)].filter(it, it).size() == 1'
             - message: the question, runTemplate and confidencePercent can't be changed; create a new search
-              rule: self.?firstBad == oldSelf.?firstBad && self.?minimalFaults == oldSelf.?minimalFaults && self.?capacity == oldSelf.?capacity && self.?comparison == oldSelf.?comparison && self.confidencePercent == oldSelf.confidencePercent && self.runTemplate == oldSelf.runTemplate
+              rule: has(self.firstBad) == has(oldSelf.firstBad) && has(self.minimalFaults) == has(oldSelf.minimalFaults) && has(self.capacity) == has(oldSelf.capacity) && (!has(self.firstBad) || self.firstBad == oldSelf.firstBad) && (!has(self.minimalFaults) || self.minimalFaults == oldSelf.minimalFaults) && (!has(self.capacity) || self.capacity == oldSelf.capacity) && (!has(self.comparison) || self.comparison == oldSelf.comparison) && self.confidencePercent == oldSelf.confidencePercent && self.runTemplate == oldSelf.runTemplate
           status:
             description: Status of a search.
             nullable: true

@@ -93,7 +93,7 @@ fn comparison_swaps_order_and_finds_only_worse_candidate() {
         world.reconcile();
         assert_eq!(world.observation.runs.len(), active);
         let world = world.complete(measured(1.1));
-        world.assert_ended(Succeeded, "Answered", "B is slower than A: p99 changes by +10");
+        world.assert_ended(Succeeded, "Answered", "B is slower than A: p99 changes by +9.8 %");
         assert_eq!(world.status().runs.iter().map(|run| run.candidate).collect::<Vec<_>>(), [0, 1, 1, 0, 0, 1, 1, 0]);
     }
     for (factor, max, is_slower) in
