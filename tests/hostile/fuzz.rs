@@ -254,7 +254,9 @@ fn stored_search_never_causes_panic() {
         "runs": [run(0, "Succeeded"), run(1, "Failed"), run(3, "Failed"), run(0, "Succeeded"), run(7, "Failed"), run(2, "Skipped")],
     });
     let mut searches = examples("SoakSearch");
-    searches.iter_mut().for_each(|search| search["status"] = status.clone());
+    for search in &mut searches {
+        search["status"] = status.clone();
+    }
     fuzz("SoakSearch", &document(&searches), |object| {
         let Ok(object) = serde_json::from_value::<SoakSearch>(object.clone()) else { return };
         let _ = soak_plan::search::validate(&object, None);

@@ -118,7 +118,9 @@ impl World {
     /// Decides and performs effects until the search waits.
     fn reconcile(&mut self) {
         while let effects @ [_, ..] = &self.decide()[..] {
-            effects.iter().for_each(|effect| self.perform(effect));
+            for effect in effects {
+                self.perform(effect);
+            }
         }
     }
 

@@ -13,7 +13,7 @@ fn record(spec: Value, state: &RunState) -> SearchRun {
 fn only_failure_of_system_counts() {
     let failed = |reason| ended(RunPhase::Failed, reason);
     let overloaded = format!("load a: 60 % of the recent requests failed, {}", crate::loads::STOPPED_BY_FAILURES);
-    for (state, cause) in [
+    let cases = vec![
         (failed_in("group/a"), Some("NonZeroExit in step group/a")),
         (with_check(failed(Reason::CriteriaNotMet), Outcome::Failed, 2.0), Some("check p99")),
         (failed(Reason::AlertFiring), Some("AlertFiring")),
@@ -26,7 +26,8 @@ fn only_failure_of_system_counts() {
         (ended(RunPhase::Inconclusive, Reason::Inconclusive), None),
         (ended(RunPhase::Aborted, Reason::Aborted), None),
         (RunState::default(), None),
-    ] {
+    ];
+    for (state, cause) in cases {
         let run = record(versions(), &state);
         assert_eq!(
             run.outcome,
