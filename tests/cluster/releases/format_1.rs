@@ -80,9 +80,12 @@ fn check_finished_runs(cluster: &ControlPlane, release: &Release) {
         renames.iter().fold(released.clone(), |text, (old, new)| text.replace(old, new)).parse().unwrap();
     // The provenance has the spec as it was written.
     expected["provenance"]["spec"] = released.parse::<Value>().unwrap()["manifest"]["spec"].take();
-    // Format 1 has interpolated percentiles.
+    // Format 1 has interpolated percentiles, and knew no units of outputs.
     for metric in expected["metrics"].as_array_mut().unwrap() {
-        metric.as_object_mut().unwrap().retain(|name, _| !["p50", "p90", "p95", "p99"].contains(&name.as_str()));
+        metric
+            .as_object_mut()
+            .unwrap()
+            .retain(|name, _| !["p50", "p90", "p95", "p99", "unit"].contains(&name.as_str()));
     }
     assert_eq!(difference::find("report", &expected, &current), [""; 0]);
 
