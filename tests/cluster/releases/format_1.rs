@@ -95,7 +95,7 @@ fn check_finished_runs(cluster: &ControlPlane, release: &Release) {
         ("cycles finished", "NonZeroExit"),
         ("get finished", "CriteriaMet"),
         ("get", "ClusterUnreachable"),
-        ("compare night-1 night-2", "night-1"),
+        ("compare night-1 night-2", "0 of 4 metrics changed"),
         ("trend night-1 night-2 night-3 --json", "steps.settled.outputs.size"),
         ("step finished work/probe --attempt 1 --cycle 2", "localhost/busybox:1"),
     ] {
