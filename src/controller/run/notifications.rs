@@ -33,7 +33,7 @@ use soak_plan::{ObjectEvent, ObjectEventType, Plan};
 use soak_store::{RecordPart, StoreError};
 
 /// Maximum duration of one attempt to send a notification.
-const SEND_TIMEOUT: Duration = Duration::from_secs(15);
+pub(crate) const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum time to read the record of the failed step. After it, the notification is sent without the log.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of lines of a log in a notification.
@@ -42,7 +42,7 @@ const LOG_LINES: usize = 10;
 const LOG_BYTES: usize = 1_500;
 /// Status codes with which servers reject the content of a request, or report that a webhook was removed. Another attempt would have the
 /// same result.
-const REJECTED: [u64; 4] = [400, 410, 413, 422];
+pub(crate) const REJECTED: [u64; 4] = [400, 410, 413, 422];
 /// Maximum delay that a server can request with `Retry-After`.
 const MAX_RETRY_DELAY: Duration = Duration::from_hours(1);
 /// Time after which the alert about failing cycles ends unless it is repeated, for example on a replica that has missed its end.
@@ -159,12 +159,7 @@ async fn try_send(
     };
     memory::reserve_for_request(&body).map_err(|error| SendFailure::new(Reason::OutOfMemory, error.to_string()))?;
     let request = create_request(ctx, run, spec, content_type, &body).await?;
-    let networks = &ctx.step_settings.networks;
-    let response = match spec.type_ {
-        ReceiverType::Webhook => request::send(&request, networks).await?,
-        // Replicas don't pass alerts on to each other.
-        ReceiverType::Alertmanager => request::send_to_each_address(&request, networks).await?,
-    };
+    let response = deliver(ctx, spec, &request).await?;
     let status = response["status"].as_u64().unwrap_or_default();
     if (200..300).contains(&status) {
         return Ok(());
@@ -179,6 +174,20 @@ async fn try_send(
         retry_after: response["headers"]["retry-after"].as_str().and_then(|it| parse_retry_after(it, clock::now())),
         ..SendFailure::new(Reason::UnexpectedResponse, message)
     })
+}
+
+/// Sends a request to the receiver, and returns its response.
+pub(crate) async fn deliver(
+    ctx: &RunContext,
+    spec: &Notifications,
+    request: &Request,
+) -> Result<Value, RequestFailure> {
+    let networks = &ctx.step_settings.networks;
+    match spec.type_ {
+        ReceiverType::Webhook => request::send(request, networks).await,
+        // Replicas don't pass alerts on to each other.
+        ReceiverType::Alertmanager => request::send_to_each_address(request, networks).await,
+    }
 }
 
 /// Returns the request to the receiver. Its address and token are in a Secret that the service account of the run can read.

@@ -1,14 +1,15 @@
 //! Sends the result of a search to the server in `spec.notifications`, in the formats of the notifications about runs.
 
-use std::time::Duration;
-
 use chrono::{SecondsFormat, TimeDelta};
 use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 use tracing::warn;
 
-use crate::controller::run::{context::RunContext, notifications::create_request};
+use crate::controller::run::{
+    context::RunContext,
+    notifications::{REJECTED, SEND_TIMEOUT, create_request, deliver},
+};
 use soak_api::{
     Reason, SoakRun, SoakRunSpec, SoakSearch,
     names::{GROUP, VERSION, event},
@@ -22,13 +23,10 @@ use soak_api::{
 use soak_engine::schedule::Problem;
 use soak_expr::{Scope, render_json};
 use soak_limits::memory;
-use soak_net::request;
 use soak_plan::{ObjectEvent, ObjectEventType};
 
 /// Type of the notification, and name of its alert after the prefix `Soak`.
 const TYPE: &str = "SearchFinished";
-/// Maximum duration of one attempt.
-const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 /// Time after which the alert ends in Alertmanager.
 const ALERT_DURATION: TimeDelta = TimeDelta::hours(24);
 
@@ -67,13 +65,13 @@ async fn try_send(ctx: &RunContext, search: &SoakSearch, spec: &Notifications) -
     };
     let request = create_request(ctx, &sender, spec, content_type, &body).await;
     let request = request.map_err(|failure| Failure::Temporary(failure.message))?;
-    let response = request::send(&request, &ctx.step_settings.networks).await;
+    let response = deliver(ctx, spec, &request).await;
     let response = response.map_err(|failure| Failure::Temporary(failure.message))?;
     // The body of the response can quote the Secret.
     let message = format!("the server responded with status {}", response["status"]);
     match response["status"].as_u64().unwrap_or_default() {
         200..300 => Ok(()),
-        400 | 413 | 422 => Err(Failure::Rejected(message)),
+        status if REJECTED.contains(&status) => Err(Failure::Rejected(message)),
         _ => Err(Failure::Temporary(message)),
     }
 }
