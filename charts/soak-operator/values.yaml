@@ -133,8 +133,8 @@ nodeHelper:
   # service account `default`, so don't grant permissions to `default` in this namespace.
   serviceAccountName: soak-node-helper
 
-# Whether the cluster's network plugin enforces NetworkPolicies: "true" or "false". If empty, `network` faults with a
-# NetworkPolicy report that their effect is not verified. With "false", the operator rejects them. On the command
+# Whether the cluster's network plugin enforces NetworkPolicies: "true" or "false". If empty, a canary pod tests this
+# before each `network` fault with a NetworkPolicy. With "false", the operator rejects these faults. On the command
 # line, use --set-string.
 networkPolicyEnforced: ""
 

@@ -210,8 +210,8 @@ pub(super) struct HelperOptions {
     /// Service account that creates the node helpers. If empty, node faults are disabled.
     #[arg(long, env = "SOAK_NODE_HELPER_SERVICE_ACCOUNT", default_value = "")]
     pub(super) node_helper_service_account: String,
-    /// Whether the network plugin of the cluster enforces NetworkPolicies. If absent, faults that need NetworkPolicies
-    /// report that their effect is not verified.
+    /// Whether the network plugin of the cluster enforces NetworkPolicies. If absent, a canary pod tests this before each
+    /// fault that needs them.
     #[arg(long, env = "SOAK_NETWORK_POLICY_ENFORCED", num_args = 1, action = clap::ArgAction::Set)]
     pub(super) network_policy_enforced: Option<bool>,
 }

@@ -19,11 +19,11 @@ use super::{
 };
 
 /// Time for which a probe waits for a response.
-const RESPONSE_TIME: Duration = Duration::from_secs(1);
+pub(super) const RESPONSE_TIME: Duration = Duration::from_secs(1);
 /// Maximum number of addresses that get a probe.
 const MAX_PROBES: usize = 64;
 /// Port of the discard protocol. It is closed almost everywhere, so a host that gets a packet reports an error.
-const CLOSED_PORT: u16 = 9;
+pub(super) const CLOSED_PORT: u16 = 9;
 
 /// Returns an error if one of these DNS servers still answers.
 pub(super) async fn check_lookups_fail(servers: &[IpAddr]) -> io::Result<()> {

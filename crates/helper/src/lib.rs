@@ -9,6 +9,7 @@
 
 mod action;
 pub mod artifacts;
+mod canary;
 mod dns;
 mod effect;
 mod lifecycle;
@@ -26,6 +27,7 @@ use chrono::{DateTime, Utc};
 use clap::{Args, Subcommand, ValueEnum};
 
 pub use action::HelperAction;
+pub use canary::Canary;
 pub use prefix::Prefix;
 pub use stress::Stress;
 
@@ -72,6 +74,9 @@ pub enum Command {
     /// Change the processes or the network of a container on this node.
     #[command(hide = true)]
     NodeHelper(NodeHelper),
+    /// Test whether a NetworkPolicy blocks the traffic of this pod.
+    #[command(hide = true)]
+    Canary(Canary),
     /// Use CPU, memory or disk.
     #[command(hide = true)]
     Stress(Stress),
@@ -129,6 +134,7 @@ pub struct NodeHelper {
 pub fn main(command: Command) -> ExitCode {
     match command {
         Command::NodeHelper(helper) => block_on(lifecycle::run(&helper)),
+        Command::Canary(canary) => canary.run().into(),
         Command::Stress(stress) => block_on(stress.run()),
         Command::Artifacts(artifacts) => block_on(artifacts.run()),
         Command::Load { config } => soak_load::main(&config),

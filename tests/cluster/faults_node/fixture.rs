@@ -34,7 +34,7 @@ impl Fixture {
         team.allow(
             "faults",
             json!([
-                {"apiGroups": [""], "resources": ["pods"], "verbs": ["get", "list", "create", "delete"]},
+                {"apiGroups": [""], "resources": ["pods"], "verbs": ["get", "list"]},
                 {"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["create"]},
                 {"apiGroups": ["networking.k8s.io"], "resources": ["networkpolicies"], "verbs": ["get", "list", "create", "delete"]},
             ]),
@@ -42,6 +42,13 @@ impl Fixture {
         .await;
         let mut fixture = Self { team, helpers, operator: None };
         fixture.start_operator();
+        fixture
+    }
+
+    /// Returns a fixture whose service account can't create pods, so that NetworkPolicies get no canary.
+    pub async fn without_canary() -> Self {
+        let fixture = Self::create().await;
+        fixture.team.allow("soak-pods", json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}])).await;
         fixture
     }
 
@@ -143,7 +150,8 @@ impl Fixture {
     pub async fn wait_until_recovered(&self, name: &str) -> Vec<EntryState> {
         let injection = self.wait_until(name, InjectionPhase::Recovered).await;
         assert_eq!(self.helper_pods(&injection).await, Vec::<String>::new());
-        injection.status.unwrap().journal.iter().map(|entry| entry.state).collect()
+        let journal = injection.status.unwrap().journal;
+        journal.iter().filter(|entry| !entry.is_canary).map(|entry| entry.state).collect()
     }
 
     pub async fn helper_pods(&self, injection: &FailureInjection) -> Vec<String> {

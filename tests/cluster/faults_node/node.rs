@@ -185,16 +185,33 @@ async fn stress_pod_uses_cpu_until_fault_is_reverted() {
     fixture.delete().await;
 }
 
+/// The network plugin of the test cluster ignores policies.
+#[tokio::test]
+async fn network_policy_fault_fails_if_cluster_ignores_policies() {
+    let fixture = Fixture::create().await;
+    fixture.create_script_pod("client", COUNT_SCRIPT).await;
+    let network = json!({"mode": "NetworkPolicy"});
+    fixture.inject("policy", json!({"target": target("client"), "network": network, "duration": "10m"})).await;
+    let status = fixture.wait_until("policy", InjectionPhase::Failed).await.status.unwrap();
+    assert_eq!((status.reason.as_str(), status.injected_at, status.preview.len()), ("NoEffect", None, 1));
+    assert!(status.message.contains("does not enforce NetworkPolicies"), "{}", status.message);
+    let policies: Api<k8s_openapi::api::networking::v1::NetworkPolicy> =
+        Api::namespaced(fixture.team.client.clone(), &fixture.team.name);
+    assert!(policies.list(&ListParams::default()).await.unwrap().items.is_empty());
+    assert_eq!(fixture.team.pods().list(&ListParams::default()).await.unwrap().items.len(), 1);
+    fixture.delete().await;
+}
+
 #[tokio::test]
 async fn network_policy_fault_is_reverted_and_reported_as_unverified() {
-    let fixture = Fixture::create().await;
+    let fixture = Fixture::without_canary().await;
     fixture.create_script_pod("client", COUNT_SCRIPT).await;
     let network = json!({"mode": "NetworkPolicy"});
     fixture.inject("policy", json!({"target": target("client"), "network": network, "duration": "10m"})).await;
     let injection = fixture.wait_until_injected("policy").await;
     let injected = condition::find(&injection.status.as_ref().unwrap().conditions, "Injected").unwrap();
     assert_eq!(injected.reason, "EffectUnverified");
-    assert!(injected.message.contains("no known network plugin is installed"), "{}", injected.message);
+    assert!(injected.message.contains("cannot create pods"), "{}", injected.message);
     let message = &injection.status.as_ref().unwrap().message;
     assert!(message.contains("may leave open connections alone"), "{message}");
     let policies: Api<k8s_openapi::api::networking::v1::NetworkPolicy> =
@@ -210,7 +227,7 @@ async fn network_policy_fault_is_reverted_and_reported_as_unverified() {
 
 #[tokio::test]
 async fn network_policy_fault_ends_if_other_client_lets_traffic_through() {
-    let fixture = Fixture::create().await;
+    let fixture = Fixture::without_canary().await;
     let names = ["relabeled", "allowed"];
     for name in names {
         fixture.create_script_pod(name, COUNT_SCRIPT).await;

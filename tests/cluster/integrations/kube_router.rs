@@ -11,6 +11,7 @@ use crate::{
     },
     support::{kubeconfig, process::Server},
 };
+use soak_api::status::condition;
 
 /// Starts only the firewall of kube-router, in the network of the cluster's node.
 fn start_firewall() -> Server {
@@ -33,6 +34,8 @@ async fn policy_cuts_new_connections_until_fault_is_reverted() {
 
     let from_client = json!({"mode": "NetworkPolicy", "peerSelector": {"matchLabels": {"app": "client"}}});
     fixture.inject("cut", fault("peer", from_client)).await;
+    let conditions = fixture.wait_until_injected("cut").await.status.unwrap().conditions;
+    assert_eq!(condition::find(&conditions, "Injected").unwrap().reason, "Injected", "the canary verifies the effect");
     fixture.wait_for_output("client", "no").await;
     assert_eq!(fixture.last_lines("other", 3).await, ["yes"; 3], "the policy affects only the peers");
     fixture.abort("cut").await;

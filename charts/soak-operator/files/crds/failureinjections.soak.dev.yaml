@@ -2904,6 +2904,9 @@ spec:
                       format: date-time
                       nullable: true
                       type: string
+                    isCanary:
+                      description: Whether the entry is no part of the fault, but tests before the fault that the cluster enforces NetworkPolicies.
+                      type: boolean
                     message:
                       description: Latest observation of the target.
                       type: string

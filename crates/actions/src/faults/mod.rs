@@ -170,7 +170,7 @@ pub async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
             revert::fields::inject(ctx, entry, subresource, fields).await
         }
         RevertAction::Restore { .. } => revert::restore::inject(ctx, entry).await,
-        RevertAction::Created(object) => revert::created::inject(ctx, object).await,
+        RevertAction::Created(object) => revert::created::inject(ctx, entry, object).await,
         RevertAction::Toxic(toxic_ref) => revert::toxic::inject(ctx, toxic_ref).await,
         RevertAction::Helper(task) => revert::helper::inject(ctx, entry, task).await,
     }
@@ -186,6 +186,7 @@ pub async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<Entry
         return Some(EntryObservation::Ended { by_client: false, message });
     }
     let (object, result) = match &entry.revert {
+        _ if entry.is_canary => return None,
         RevertAction::Nothing => return None,
         RevertAction::Toxic(toxic_ref) => return revert::toxic::check(ctx, toxic_ref).await,
         RevertAction::Helper(task) => return revert::helper::check(ctx, entry, task).await,
@@ -554,7 +555,6 @@ mod tests {
         let deny_all = json!({"metadata": {"name": "deny-all"}, "spec": {"podSelector": {}}});
         let kind = json!({"kind": "NetworkPolicy", "name": "networkpolicies", "singularName": "", "namespaced": true, "verbs": []});
         let search = search_targets(spec, move |request| match request.uri().path().rsplit('/').next().unwrap() {
-            "apis" => json!({"groups": []}),
             "v1" => json!({"groupVersion": "networking.k8s.io/v1", "resources": [kind]}),
             "selfsubjectaccessreviews" => json!({"metadata": {}, "spec": {}, "status": {"allowed": true}}),
             "networkpolicies" => json!({"metadata": {}, "items": [deny_all]}),

@@ -270,6 +270,9 @@ pub struct JournalEntry {
     /// Whether the operator must check that the fault still exists before it reverts the fault.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_check: bool,
+    /// Whether the entry is no part of the fault, but tests before the fault that the cluster enforces NetworkPolicies.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_canary: bool,
 }
 
 fn anything(_: &mut SchemaGenerator) -> Schema {

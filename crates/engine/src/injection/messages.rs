@@ -66,7 +66,7 @@ impl InjectionMachine<'_> {
             // Restored fields have another state if another client had already restored them.
             RevertAction::Fields { .. } => true,
             // Another client can have ended the fault on only one of its targets.
-            _ => !self.has_ended_by_client() || self.status.journal.len() > 1,
+            _ => !self.has_ended_by_client() || self.status.journal.iter().filter(|it| !it.is_canary).count() > 1,
         };
         let was_injected = |entry: &&JournalEntry| entry.state == EntryState::Reverted && entry.injected_at.is_some();
         self.status.journal.iter().filter(was_injected).any(is_reverted)

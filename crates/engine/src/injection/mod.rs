@@ -5,6 +5,7 @@
 //!
 //! This folder may use the time, but nothing of a run.
 
+mod canary;
 mod completion;
 mod conditions;
 mod messages;
@@ -176,6 +177,7 @@ impl InjectionMachine<'_> {
                 observation = Some(state);
             }
             match observation {
+                Some(EntryObservation::Injected { message, .. }) if entry.is_canary => canary::finish(entry, message),
                 Some(EntryObservation::Injected { at, message }) => {
                     entry.state = EntryState::Injected;
                     entry.injected_at = Some(*at);
@@ -204,6 +206,7 @@ impl InjectionMachine<'_> {
                 }
             }
         }
+        let pending = canary::next_entries(&self.status.journal, pending);
         if let Some((reason, message)) = failure {
             return self.start_reverting(reason, Some(&message));
         }

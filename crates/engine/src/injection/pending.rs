@@ -101,7 +101,8 @@ impl InjectionMachine<'_> {
             None => self.effects.push(InjectionEffect::FindTargets),
             Some(TargetSearch::Targets { journal, matched_targets, warning }) => {
                 self.status.matched_targets = *matched_targets;
-                self.status.preview = journal.iter().map(|entry| entry.target.clone()).collect();
+                let faults = journal.iter().filter(|entry| !entry.is_canary);
+                self.status.preview = faults.map(|entry| entry.target.clone()).collect();
                 self.status.target_summary = summarize_targets(&self.status.preview);
                 if let Some(entry) = journal.iter().find(|entry| would_change_nothing(entry)) {
                     let hint = explain_unchanged_target(&plan.fault);

@@ -168,7 +168,9 @@ impl InjectionMachine<'_> {
     /// Fails an aborted injection if its fault was overdue and the revert shows that the fault never became active.
     fn report_missed_fault(&mut self) {
         let status = &self.status;
-        let is_missed = |entry: &&JournalEntry| entry.injected_at.is_none() && entry.state != EntryState::TargetDeleted;
+        let is_missed = |entry: &&JournalEntry| {
+            entry.injected_at.is_none() && entry.state != EntryState::TargetDeleted && !entry.is_canary
+        };
         if status.termination_reason == Reason::Aborted
             && status.failure_message.is_empty()
             && !(self.is_drain() && status.injected_at.is_some())

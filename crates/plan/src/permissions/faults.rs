@@ -54,6 +54,8 @@ fn add_fault(collector: &mut Collector<'_>, parent: &Value, target: &Value) {
             add_targets(collector, &["list"], &pods);
             let policies = Objects::of("networking.k8s.io/v1", "NetworkPolicy").in_namespace(&target["namespace"]);
             collector.add(&["create", "get", "list", "delete"], &policies);
+            let canary = Necessity::Optional("the effect of the policy is not verified");
+            collector.add_as(canary, &["create", "get", "delete"], &pods.without_name());
         }
         "process" | "network" | "dns" => {
             add_targets(collector, if fault["peerSelector"].is_null() { &[] } else { &["list"] }, &pods);

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use crate::{
     declared_containers,
     faults::{
-        FaultContext, InjectionError, TOO_SLOW, injected, injection_failure, read_failure, revert::network_policy,
+        FaultContext, InjectionError, TOO_SLOW, injected, injection_failure, read_failure,
+        revert::{canary, network_policy},
         revert_failure,
     },
 };
@@ -121,7 +122,11 @@ pub(crate) fn is_created_by_injection(object: &DynamicObject) -> bool {
     object.labels().contains_key(label::INJECTION_UID)
 }
 
-pub(crate) async fn inject(ctx: &FaultContext<'_>, fault_object: &FaultObject) -> EntryObservation {
+pub(crate) async fn inject(
+    ctx: &FaultContext<'_>,
+    entry: &JournalEntry,
+    fault_object: &FaultObject,
+) -> EntryObservation {
     let target = match ctx.resolve(&fault_object.object).await {
         Ok(target) => target,
         Err(failure) => return read_failure(failure),
@@ -146,7 +151,11 @@ pub(crate) async fn inject(ctx: &FaultContext<'_>, fault_object: &FaultObject) -
     };
     let (success, failure) =
         ctx.plan.map_or((None, None), |plan| (plan.success_condition.as_ref(), plan.failure_condition.as_ref()));
-    let state = evaluate_start(success, failure, &target.display_name(), &object);
+    let state = if entry.is_canary {
+        canary::evaluate(ctx, &object)
+    } else {
+        evaluate_start(success, failure, &target.display_name(), &object)
+    };
     EntryObservation::Created { uid: uid(&object).to_owned(), state: Box::new(state) }
 }
 

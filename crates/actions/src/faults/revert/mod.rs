@@ -2,6 +2,7 @@
 //!
 //! This folder may use the context of a fault.
 
+mod canary;
 pub(crate) mod created;
 pub(crate) mod deletion;
 pub(crate) mod fields;

@@ -1,7 +1,7 @@
 //! Blocks the traffic of a pod with a NetworkPolicy.
 //!
 //! A policy can only allow traffic, so it allows all traffic except that with the peers. Whether it has an effect depends on the network
-//! plugin, so the status of the injection says that the effect is not verified.
+//! plugin, which a [`canary`] tests first.
 
 use std::collections::BTreeMap;
 
@@ -18,23 +18,15 @@ use serde_json::{Value, json};
 
 use crate::faults::{
     FaultContext, InjectionError, InjectionLimits, object_client, object_ref, parse_selector,
-    revert::created,
+    revert::{
+        canary::{self, Canary},
+        created,
+    },
     selection::{addresses, labels, parse_ranges},
 };
 use soak_api::{Reason, names::label, spec::fault::NetworkFault, status::injection::JournalEntry};
 use soak_net::cluster::{error::ApiFailure, kinds::uid, object::ObjectClient, pages::Pages};
 use soak_plan::injection::ActiveInjection;
-
-/// API groups of network plugins that enforce NetworkPolicies.
-const POLICY_PLUGINS: [(&str, &str); 7] = [
-    ("crd.projectcalico.org", "Calico"),
-    ("projectcalico.org", "Calico"),
-    ("cilium.io", "Cilium"),
-    ("crd.antrea.io", "Antrea"),
-    ("k8s.ovn.org", "OVN-Kubernetes"),
-    ("networking.k8s.aws", "the Amazon VPC plugin"),
-    ("policy.networking.k8s.io", "a plugin for cluster-wide policies"),
-];
 
 pub(crate) async fn entries(
     ctx: &FaultContext<'_>,
@@ -42,9 +34,14 @@ pub(crate) async fn entries(
     targets: &[DynamicObject],
     peers: &[DynamicObject],
 ) -> Result<Vec<JournalEntry>, InjectionError> {
-    let mut unverified = unverified_reason(ctx).await?;
+    let (canary, mut unverified) = match plan_canary(ctx, targets).await? {
+        Canary::Planned(entries) => (entries, String::new()),
+        Canary::Unavailable(message) => (Vec::new(), message),
+    };
     if !fault.addresses.is_empty() {
-        unverified = "effect not verified: a NetworkPolicy blocks only addresses outside of the cluster; for pods, use peerSelector".into();
+        unverified = canary::describe_unverified(
+            "a NetworkPolicy blocks only addresses outside of the cluster; for pods, use peerSelector",
+        );
     }
     let mut entries = Vec::new();
     for (index, pod) in targets.iter().enumerate() {
@@ -97,6 +94,7 @@ pub(crate) async fn entries(
         // Each policy contains all peers, so the journal is checked before the next one.
         InjectionLimits::check_size(&entries)?;
     }
+    entries.extend(canary);
     Ok(entries)
 }
 
@@ -240,25 +238,16 @@ fn invert_requirement(requirement: Expression) -> Expression {
     }
 }
 
-/// Returns the reason why the effect of a policy is not verified. It is empty if the administrator has confirmed that
-/// the cluster enforces policies.
-async fn unverified_reason(ctx: &FaultContext<'_>) -> Result<String, InjectionError> {
+/// Plans a canary, unless the administrator has stated whether the cluster enforces policies.
+async fn plan_canary(ctx: &FaultContext<'_>, targets: &[DynamicObject]) -> Result<Canary, InjectionError> {
     match ctx.settings.network_policy_enforced.filter(|_| !ctx.cluster.is_remote) {
-        Some(true) => return Ok(String::new()),
+        Some(true) => Ok(Canary::Planned(Vec::new())),
         Some(false) => {
             let message = "this cluster does not enforce NetworkPolicies; use mode: Node";
-            return Err(InjectionError::permanent(Reason::InvalidSpec, message));
+            Err(InjectionError::permanent(Reason::InvalidSpec, message))
         }
-        None => {}
+        None => canary::plan(ctx, targets).await,
     }
-    let groups = ctx.client()?.list_api_groups().await.map_err(ApiFailure::from)?.groups;
-    let known = POLICY_PLUGINS.iter().find(|(group, _)| groups.iter().any(|it| it.name == *group));
-    Ok(match known {
-        Some((_, plugin)) => format!("effect not verified: {plugin} is installed, which can enforce NetworkPolicies"),
-        None => {
-            "effect not verified: no known network plugin is installed; if traffic still flows, use mode: Node".into()
-        }
-    })
 }
 
 #[cfg(test)]

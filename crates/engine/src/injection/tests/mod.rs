@@ -1,5 +1,6 @@
 //! Tests of the state machine of injections with a simulated cluster and an operator that can crash.
 
+mod canary;
 mod completion;
 mod messages;
 mod plans;
