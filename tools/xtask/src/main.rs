@@ -72,6 +72,8 @@ enum Command {
     },
     /// Run the fault campaign, which tests the operator behind a proxy that injects faults.
     Faults(checks::faults::Options),
+    /// Find changes of the engine that its tests don't notice. The last line is JSON.
+    Mutants(checks::mutants::Options),
     /// Measure the performance of a release build. The last line is JSON.
     Bench(bench::Options),
     /// Update all generated files.
@@ -196,6 +198,7 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
         }
         Command::Soak(options) => examples::soak::run(&options),
         Command::Faults(options) => checks::faults::run(&options),
+        Command::Mutants(options) => checks::mutants::run(&options),
         Command::Bench(options) => bench::run(&options),
         Command::Generate { check } => generate::generate(check),
         Command::LintText => checks::text::lint(),

@@ -5,5 +5,6 @@ pub(crate) mod faults;
 mod installation;
 mod integrations;
 pub(crate) mod linters;
+pub(crate) mod mutants;
 pub(crate) mod suite;
 pub(crate) mod text;
