@@ -13,7 +13,7 @@ pub(super) fn finish(canary: &mut JournalEntry, cause: &str) {
     (canary.state, canary.message) = (EntryState::Injected, String::new());
     let RevertAction::Created(created) = &mut canary.revert else { return };
     // The message of the entry would not outlast the revert.
-    if let Some(metadata) = created.manifest.get_mut("metadata").filter(|it| it.is_object() && !cause.is_empty()) {
+    if let Some(metadata) = created.manifest.get_mut("metadata").filter(|it| it.is_object()) {
         metadata["annotations"] = json!({label::UNVERIFIED: text::cut(cause, text::MESSAGE)});
     }
 }
