@@ -296,8 +296,7 @@ fn notification_variable(run: &SoakRun, notification: &Notification, step: &Fail
         }
     }
     let text = lines.join("\n");
-    // Slack would turn `<!channel>` in a log into a mention.
-    let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    let escaped = escape_for_chat(&text);
     json!({
         "id": id, "type": kind.as_str(), "time": format_time(*at), "severity": severity.as_str(), "subject": subject,
         "cycle": record.map_or(0, |record| record.cycle), "step": name, "reason": reason, "message": message,
@@ -305,7 +304,12 @@ fn notification_variable(run: &SoakRun, notification: &Notification, step: &Fail
     })
 }
 
-fn format_time(at: DateTime<Utc>) -> String {
+/// Escapes a text for Slack, which would turn `<!channel>` in a log into a mention.
+pub(crate) fn escape_for_chat(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+}
+
+pub(crate) fn format_time(at: DateTime<Utc>) -> String {
     at.to_rfc3339_opts(SecondsFormat::Millis, true)
 }
 

@@ -9,22 +9,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures::TryStreamExt;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::{
-    Resource, ResourceExt,
-    runtime::{
-        WatchStreamExt,
-        reflector::{self, ObjectRef},
-        watcher::Event,
-    },
-};
+use kube::{Resource, ResourceExt};
 use tracing::{Instrument, info_span};
 
 use super::{
     driver::{self, Caches, ReconcileError, Reconciler, Turn, backoff::Backoff, queue::Action, watch},
-    owner::{BACKOFF, MAX_CONCURRENT_RECONCILES, OwnedRuns, OwnerCache, RunClient, SYNC_POLL_INTERVAL, Task},
-    watched::content,
+    owner::{self, BACKOFF, MAX_CONCURRENT_RECONCILES, OwnedRuns, OwnerCache, RunClient, SYNC_POLL_INTERVAL, Task},
 };
 use crate::{
     controller::{
@@ -58,20 +48,12 @@ pub(super) async fn run(
     owned_runs: OwnedRuns<SoakSchedule>,
     shutdown: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
-    let (store, writer) = reflector::store::<CachedSchedule>();
-    let (known, metrics) = (store.clone(), ctx.metrics.clone());
-    let watched = watch::watch(ctx.client.clone(), namespace.as_deref());
-    let watched = watched.modify(content::reserve_memory(&store)).reflect(writer);
-    let watched = watched.inspect_ok(move |event| match event {
-        Event::Delete(deleted) => {
-            let ObjectMeta { namespace, name, .. } = deleted.meta();
-            metrics.remove_schedule(namespace.as_deref().unwrap_or_default(), name.as_deref().unwrap_or_default());
-        }
-        Event::InitDone => {
-            metrics.retain_schedules(|namespace, name| known.get(&ObjectRef::new(name).within(namespace)).is_some());
-        }
-        _ => {}
-    });
+    let (on_delete, on_list) = (ctx.metrics.clone(), ctx.metrics.clone());
+    let (store, watched) = owner::reflect(
+        watch::watch(ctx.client.clone(), namespace.as_deref()),
+        move |namespace, name| on_delete.remove_schedule(namespace, name),
+        move |exists| on_list.retain_schedules(exists),
+    );
     let wakeups = owned_runs.wakeups().stream();
     let permits = FairSemaphore::new(MAX_CONCURRENT_RECONCILES);
     let context = ScheduleContext { controller: ctx, owned_runs, caches: Caches::default(), permits };
@@ -93,10 +75,7 @@ impl Reconciler for ScheduleContext {
     }
 
     async fn acquire_turn(&self, cached: &CachedSchedule) -> Result<Turn, ReconcileError> {
-        let namespace = cached.meta().namespace.clone().unwrap_or_default();
-        let permit = self.permits.acquire(&namespace).await;
-        let memory = driver::acquire_spec_memory(&namespace, cached.parsed_size()).await;
-        Ok(Turn { namespace, _permits: vec![permit, memory] })
+        Ok(owner::acquire_turn(&self.permits, cached).await)
     }
 
     async fn reconcile(&self, cached: &CachedSchedule, cache: &Arc<OwnerCache>) -> Result<Action, ReconcileError> {

@@ -11,15 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures::TryStreamExt;
-use kube::{
-    Resource, ResourceExt,
-    runtime::{
-        WatchStreamExt,
-        reflector::{self, ObjectRef},
-        watcher::Event,
-    },
-};
+use kube::ResourceExt;
 use tracing::{Instrument, info_span};
 
 use super::{
@@ -30,9 +22,9 @@ use super::{
         queue::Action,
         watch,
     },
-    owner::{BACKOFF, MAX_CONCURRENT_RECONCILES, OwnedRuns, OwnerCache, RunClient, SYNC_POLL_INTERVAL, Task},
+    owner::{self, BACKOFF, MAX_CONCURRENT_RECONCILES, OwnedRuns, OwnerCache, RunClient, SYNC_POLL_INTERVAL, Task},
     run::context::RunContext,
-    watched::{Cached, content, run::CachedRun},
+    watched::{Cached, run::CachedRun},
 };
 use crate::telemetry::SearchState;
 use soak_api::{RunState, SoakSearch};
@@ -60,17 +52,12 @@ pub(super) async fn run(
     owned_runs: OwnedRuns<SoakSearch>,
     shutdown: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
-    let (store, writer) = reflector::store::<CachedSearch>();
-    let (known, metrics) = (store.clone(), ctx.controller.metrics.clone());
-    let watched = watch::watch_optional(ctx.controller.client.clone(), namespace.as_deref());
-    let watched = watched.modify(content::reserve_memory(&store)).reflect(writer);
-    let watched = watched.inspect_ok(move |event| match event {
-        Event::Delete(deleted) => metrics.remove_search(&deleted.namespace().unwrap_or_default(), &deleted.name_any()),
-        Event::InitDone => {
-            metrics.retain_searches(|namespace, name| known.get(&ObjectRef::new(name).within(namespace)).is_some());
-        }
-        _ => {}
-    });
+    let (on_delete, on_list) = (ctx.controller.metrics.clone(), ctx.controller.metrics.clone());
+    let (store, watched) = owner::reflect(
+        watch::watch_optional(ctx.controller.client.clone(), namespace.as_deref()),
+        move |namespace, name| on_delete.remove_search(namespace, name),
+        move |exists| on_list.retain_searches(exists),
+    );
     let wakeups = owned_runs.wakeups().stream();
     let permits = FairSemaphore::new(MAX_CONCURRENT_RECONCILES);
     let context = SearchContext { runs: ctx, owned_runs, caches: Caches::default(), permits };
@@ -92,10 +79,7 @@ impl Reconciler for SearchContext {
     }
 
     async fn acquire_turn(&self, cached: &CachedSearch) -> Result<Turn, ReconcileError> {
-        let namespace = cached.meta().namespace.clone().unwrap_or_default();
-        let permit = self.permits.acquire(&namespace).await;
-        let memory = driver::acquire_spec_memory(&namespace, cached.parsed_size()).await;
-        Ok(Turn { namespace, _permits: vec![permit, memory] })
+        Ok(owner::acquire_turn(&self.permits, cached).await)
     }
 
     async fn reconcile(&self, cached: &CachedSearch, cache: &Arc<OwnerCache>) -> Result<Action, ReconcileError> {

@@ -1,6 +1,6 @@
 //! Sends the result of a search to the server in `spec.notifications`, in the formats of the notifications about runs.
 
-use chrono::{SecondsFormat, TimeDelta};
+use chrono::TimeDelta;
 use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -8,7 +8,7 @@ use tracing::warn;
 
 use crate::controller::run::{
     context::RunContext,
-    notifications::{REJECTED, SEND_TIMEOUT, create_request, deliver},
+    notifications::{REJECTED, SEND_TIMEOUT, create_request, deliver, escape_for_chat, format_time},
 };
 use soak_api::{
     Reason, SoakRun, SoakRunSpec, SoakSearch,
@@ -81,12 +81,11 @@ fn body(search: &SoakSearch, spec: &Notifications) -> Result<(&'static str, Valu
     let status = search.status.clone().unwrap_or_default();
     let (name, namespace) = (search.name_any(), search.namespace().unwrap_or_default());
     let (uid, at) = (search.uid().unwrap_or_default(), status.finished_at.unwrap_or_default());
-    let [time, end] = [at, at + ALERT_DURATION].map(|at| at.to_rfc3339_opts(SecondsFormat::Millis, true));
+    let [time, end] = [at, at + ALERT_DURATION].map(format_time);
     let severity = if status.phase == SearchPhase::Succeeded { Severity::Info } else { Severity::Warning }.as_str();
     let message = text::without_colors(&status.message);
     let text = format!("SoakSearch {namespace}/{name}: {message}");
-    // Slack would turn `<!channel>` in a value into a mention.
-    let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    let escaped = escape_for_chat(&text);
     let mut data = json!({
         "id": "1-1", "type": TYPE, "time": time, "severity": severity, "subject": "", "cycle": 0, "step": "",
         "reason": status.reason, "message": message, "log": "", "command": "", "omitted": 0, "text": text, "escapedText": escaped,

@@ -10,6 +10,7 @@ mod gitops;
 mod irreversible;
 pub(crate) mod kinds;
 mod recovery;
+mod restricted_pod;
 pub(crate) mod revert;
 mod selection;
 mod topology;

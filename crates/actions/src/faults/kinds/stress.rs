@@ -6,7 +6,9 @@ use chrono::{SecondsFormat, TimeDelta};
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
-use crate::faults::{FaultContext, FaultKind, InjectionError, object_client, object_ref, revert::created};
+use crate::faults::{
+    FaultContext, FaultKind, InjectionError, object_client, object_ref, restricted_pod, revert::created,
+};
 use soak_api::{
     Reason,
     spec::fault::{StressFault, bytes},
@@ -119,30 +121,10 @@ fn pod_manifest(fault: &StressFault, image: &str, node: &str, until: &str) -> Va
         }
     }
     command.extend(["--folder".into(), "/work".into()]);
-    json!({
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "spec": {
-            "nodeName": node,
-            "restartPolicy": "Never",
-            "automountServiceAccountToken": false,
-            "enableServiceLinks": false,
-            "terminationGracePeriodSeconds": 5,
-            "tolerations": [{"operator": "Exists"}],
-            // The image or the platform sets the user: OpenShift rejects a fixed one.
-            "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
-            "containers": [{
-                "name": CONTAINER,
-                "image": image,
-                "command": command,
-                "securityContext": {
-                    "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": {"drop": ["ALL"]},
-                },
-                "volumeMounts": [{"name": "work", "mountPath": "/work"}],
-            }],
-            "volumes": [{"name": "work", "emptyDir": {}}],
-        },
-    })
+    let mut pod = restricted_pod::manifest(node, CONTAINER, image, &command);
+    pod["spec"]["containers"][0]["volumeMounts"] = json!([{"name": "work", "mountPath": "/work"}]);
+    pod["spec"]["volumes"] = json!([{"name": "work", "emptyDir": {}}]);
+    pod
 }
 
 #[cfg(test)]

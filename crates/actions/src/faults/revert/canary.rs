@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::created;
 use crate::{
     declared_containers,
-    faults::{FaultContext, InjectionError, injected, object_client, object_ref, selection::addresses},
+    faults::{FaultContext, InjectionError, injected, object_client, object_ref, restricted_pod, selection::addresses},
 };
 use soak_api::{
     Reason,
@@ -19,26 +19,24 @@ use soak_api::{
 };
 use soak_helper::{ExitStatus, PROGRAM};
 use soak_limits::clock;
-use soak_net::cluster::{
-    access::{Permission, missing_permissions},
-    error::Class,
-};
+use soak_net::cluster::access::{Permission, missing_permissions};
 use soak_plan::protocol::injection::EntryObservation;
 
-/// Time that must remain to inject the fault after a canary without a result.
+/// Time that is reserved to inject the fault itself. The operator stops waiting for a canary when only this much is left.
 const RESERVE: TimeDelta = TimeDelta::seconds(15);
 
 /// Result of planning a canary.
-pub(super) enum Canary {
+#[derive(Default)]
+pub(super) struct Canary {
     /// Entries of its policy and its pod.
-    Planned(Vec<JournalEntry>),
-    /// The fault starts without a test, for this reason.
-    Unavailable(String),
+    pub(super) entries: Vec<JournalEntry>,
+    /// Message that says why no canary can run. Otherwise empty.
+    pub(super) unverified: String,
 }
 
 /// Plans a canary for the targets of a fault. Dry runs check that the API server accepts it.
 pub(super) async fn plan(ctx: &FaultContext<'_>, targets: &[DynamicObject]) -> Result<Canary, InjectionError> {
-    let unavailable = |cause: &str| Ok(Canary::Unavailable(describe_unverified(cause)));
+    let unavailable = |cause: &str| Ok(Canary { entries: Vec::new(), unverified: describe_unverified(cause) });
     let Some(image) = ctx.settings.helper_image.as_deref() else {
         return unavailable(
             "a canary pod needs the operator's image; the administrator can set it with --helper-image",
@@ -70,46 +68,30 @@ pub(super) async fn plan(ctx: &FaultContext<'_>, targets: &[DynamicObject]) -> R
         match created::entry(ctx, manifest, 0, Some(object_ref(&target, pod))).await {
             Ok(entry) => entries.push(JournalEntry { is_canary: true, ..entry }),
             Err(InjectionError::Temporary { reason, message } | InjectionError::Permanent { reason, message })
-                if reason != Class::Transient.reason() =>
+                if reason != Reason::ServerUnavailable =>
             {
                 return unavailable(&format!("failed to create a canary pod: {message}"));
             }
             Err(error) => return Err(error),
         }
     }
-    Ok(Canary::Planned(entries))
+    Ok(Canary { entries, unverified: String::new() })
 }
 
 fn pod_manifest(image: &str, node: &str, address: &str) -> Value {
-    json!({
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "spec": {
-            "nodeName": node,
-            "restartPolicy": "Never",
-            "automountServiceAccountToken": false,
-            "enableServiceLinks": false,
-            "terminationGracePeriodSeconds": 1,
-            "tolerations": [{"operator": "Exists"}],
-            // The image or the platform sets the user: OpenShift rejects a fixed one.
-            "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
-            "containers": [{
-                "name": "canary",
-                "image": image,
-                "command": [PROGRAM, "canary", address],
-                "securityContext": {
-                    "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": {"drop": ["ALL"]},
-                },
-                // A quota can require both.
-                "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"cpu": "500m", "memory": "64Mi"}},
-            }],
-        },
-    })
+    let mut pod = restricted_pod::manifest(node, "canary", image, &[PROGRAM, "canary", address]);
+    // The program doesn't handle signals, so a longer time would only delay the revert.
+    pod["spec"]["terminationGracePeriodSeconds"] = json!(1);
+    // A quota can require both requests and limits.
+    pod["spec"]["containers"][0]["resources"] =
+        json!({"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"cpu": "500m", "memory": "64Mi"}});
+    pod
 }
 
 /// Returns the result of a canary's policy or pod. If the fault may start without a result, the message of `Injected` says why.
 pub(super) fn evaluate(ctx: &FaultContext<'_>, object: &DynamicObject) -> EntryObservation {
-    if object.data["spec"]["containers"].is_null() {
+    let is_policy = object.data["spec"]["containers"].is_null();
+    if is_policy {
         return injected("");
     }
     let duration = ctx.plan.map(|plan| plan.duration.as_chrono()).unwrap_or_default();

@@ -34,10 +34,7 @@ pub(crate) async fn entries(
     targets: &[DynamicObject],
     peers: &[DynamicObject],
 ) -> Result<Vec<JournalEntry>, InjectionError> {
-    let (canary, mut unverified) = match plan_canary(ctx, targets).await? {
-        Canary::Planned(entries) => (entries, String::new()),
-        Canary::Unavailable(message) => (Vec::new(), message),
-    };
+    let Canary { entries: canary, mut unverified } = plan_canary(ctx, targets).await?;
     if !fault.addresses.is_empty() {
         unverified = canary::describe_unverified(
             "a NetworkPolicy blocks only addresses outside of the cluster; for pods, use peerSelector",
@@ -241,7 +238,7 @@ fn invert_requirement(requirement: Expression) -> Expression {
 /// Plans a canary, unless the administrator has stated whether the cluster enforces policies.
 async fn plan_canary(ctx: &FaultContext<'_>, targets: &[DynamicObject]) -> Result<Canary, InjectionError> {
     match ctx.settings.network_policy_enforced.filter(|_| !ctx.cluster.is_remote) {
-        Some(true) => Ok(Canary::Planned(Vec::new())),
+        Some(true) => Ok(Canary::default()),
         Some(false) => {
             let message = "this cluster does not enforce NetworkPolicies; use mode: Node";
             Err(InjectionError::permanent(Reason::InvalidSpec, message))
