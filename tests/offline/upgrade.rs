@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use serde_json::Value;
+
 use soak_api::{SoakRun, checkpoint::RunPhase};
 use soak_fixtures::release::Release;
 use soak_plan::{Observations, Plan};
@@ -9,9 +11,10 @@ use soak_plan::{Observations, Plan};
 #[test]
 fn active_runs_of_earlier_versions_continue() {
     let builds = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/offline/upgrade")).unwrap();
-    let releases = Release::all().into_iter().map(|release| release.path("active/soakrun.json"));
+    let releases = Release::all().into_iter().map(|release| release.path("active/soakrun.yaml"));
     for file in builds.map(|file| file.unwrap().path()).chain(releases) {
-        let run: SoakRun = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
+        let run: Value = serde_yaml_ng::from_str(&fs::read_to_string(file).unwrap()).unwrap();
+        let run: SoakRun = serde_json::from_value(run).unwrap();
         let (plan, before) = (Plan::parse(&run.spec).unwrap(), run.status.as_ref().unwrap());
         assert_eq!(before.checkpoint_error, None, "new fields of the state need `serde(default)`");
         assert_eq!(
@@ -22,5 +25,38 @@ fn active_runs_of_earlier_versions_continue() {
         let after = soak_engine::decide(Ok(&plan), &run, &Observations::default(), now).status;
         assert_eq!((after.phase, &after.termination), (RunPhase::Running, &None));
         assert_eq!((after.attempt, &after.progress, &after.current_step), (1, &before.progress, &before.current_step));
+    }
+}
+
+/// Sets the defaults of a schema, as the API server does whenever it reads a stored object.
+fn set_defaults(schema: &Value, value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+                if let Some(default) = field.get("default") {
+                    fields.entry(name).or_insert_with(|| default.clone());
+                }
+                if let Some(value) = fields.get_mut(name) {
+                    set_defaults(field, value);
+                }
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(|item| set_defaults(&schema["items"], item)),
+        _ => {}
+    }
+}
+
+/// A run whose digest changes ends with `SpecChanged`.
+#[test]
+fn defaults_of_schema_keep_digests_of_stored_runs() {
+    let schema = soak_manifests::crds()[0]["spec"]["versions"][0]["schema"]["openAPIV3Schema"].take();
+    let objects = Release::all().into_iter().flat_map(|release| release.objects());
+    let runs: Vec<Value> =
+        objects.filter(|it| it["kind"] == "SoakRun" && it["spec"]["templateRef"].is_null()).collect();
+    assert!(runs.iter().any(|run| run["spec"]["phases"][0]["steps"][0]["load"].is_object()));
+    for mut run in runs {
+        set_defaults(&schema, &mut run);
+        let run: SoakRun = serde_json::from_value(run).unwrap();
+        assert_eq!(soak_plan::run::digest(&run.spec), run.status.unwrap().spec_digest, "{:?}", run.metadata.name);
     }
 }

@@ -174,7 +174,8 @@ async fn store(etcd: SocketAddr, object: &Value) {
     let group = object["apiVersion"].as_str().unwrap().split_once('/').map(|(group, _)| group);
     // Only the keys of custom resources have their group.
     let group = group.filter(|group| !group.ends_with(".k8s.io"));
-    let plural = format!("{}s", object["kind"].as_str().unwrap().to_lowercase());
+    let kind = object["kind"].as_str().unwrap().to_lowercase();
+    let plural = if kind.ends_with("ch") { kind + "es" } else { kind + "s" };
     let [namespace, name] = ["namespace", "name"].map(|field| object["metadata"][field].as_str());
     let key: Vec<&str> = [Some("/registry"), group, Some(&plural), namespace, name].into_iter().flatten().collect();
     let body = json!({"key": STANDARD.encode(key.join("/")), "value": STANDARD.encode(object.to_string())});

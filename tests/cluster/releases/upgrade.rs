@@ -15,19 +15,59 @@ use soak_fixtures::release::Release;
 const API: &str = "soak.dev/v1alpha1";
 
 #[tokio::test]
-async fn released_objects_work_after_upgrade() {
-    for release in Release::all() {
-        let cluster = ControlPlane::start(&release, &release.objects()).await;
-        let _operator = cluster.start_operator_after_upgrade("127.0.0.1:0");
-        check_injections(&cluster).await;
-        check_active_run(&cluster).await;
-        check_schedule_and_template(&cluster).await;
-        check_report(&cluster, &release);
-        check_manifests(&cluster, &release);
-    }
+async fn objects_of_format_2_work_after_upgrade() {
+    let release = Release::named("a15f681");
+    let cluster = ControlPlane::start(&release, &release.objects()).await;
+    let _operator = cluster.start_operator_after_upgrade("127.0.0.1:0");
+    check_injections(&cluster, &["active-settings", "injection-settings"]).await;
+    let injection = cluster.get(API, "failureinjections", "active").await.unwrap();
+    assert_eq!(injection["status"]["phase"], "Recovered", "{injection:#}");
+    check_active_run(&cluster).await;
+    check_schedule_and_template(&cluster).await;
+    check_report(&cluster, &release, 0);
+    check_manifests(&cluster, &release);
 }
 
-async fn check_injections(cluster: &ControlPlane) {
+#[tokio::test]
+async fn objects_of_format_3_work_after_upgrade() {
+    let release = Release::named("c95ef1c");
+    let cluster = ControlPlane::start(&release, &release.objects()).await;
+    // The pods of the manifests and of the workers need it, and no controller creates it here.
+    cluster.kubectl(&["create", "serviceaccount", "default"]);
+    let mut operator = cluster.operator("127.0.0.1:0");
+    operator.arg("--helper-image=localhost/helper:1");
+    let _operator = cluster.start_after_upgrade(operator);
+    check_report(&cluster, &release, 3);
+    check_active_search(&cluster, &release).await;
+    check_active_load(&cluster).await;
+    check_injections(&cluster, &["active-settings"]).await;
+    check_manifests(&cluster, &release);
+}
+
+/// Without a node, the worker is lost, so the load keeps exactly its stored counts.
+async fn check_active_load(cluster: &ControlPlane) {
+    let status = json!(cluster.namespace.wait_until_finished("active").await.status);
+    let load = &status["loads"][0];
+    let result =
+        json!([status["phase"], status["reason"], status["cycles"]["succeeded"], load["failures"], load["requests"]]);
+    assert_eq!(result, json!(["Failed", "CriteriaNotMet", 3, 2_965, 4_515]), "{status:#}");
+}
+
+async fn check_active_search(cluster: &ControlPlane, release: &Release) {
+    let status = wait_for("the end of the search", || async {
+        let status = cluster.get(API, "soaksearches", "versions").await?["status"].take();
+        status["finishedAt"].is_string().then_some(status)
+    })
+    .await;
+    let released = parse_json(&release.read("active/search-report.json"));
+    let result = |it: &Value| {
+        let first_runs = &it["runs"].as_array().unwrap()[..3];
+        json!([it["phase"], it["answer"]["firstBad"], it["answer"]["failure"], first_runs])
+    };
+    assert_eq!(result(&status), result(&released), "{status:#}");
+}
+
+async fn check_injections(cluster: &ControlPlane, targets: &[&str]) {
     let is_final = |it: &Value| ["Recovered", "Failed", "Skipped"].iter().any(|phase| it["status"]["phase"] == *phase);
     wait_for("the end of all injections", || async {
         let events = cluster.list("v1", "events").await;
@@ -37,9 +77,7 @@ async fn check_injections(cluster: &ControlPlane) {
         cluster.list(API, "failureinjections").await.iter().all(is_final).then_some(())
     })
     .await;
-    let injection = cluster.get(API, "failureinjections", "active").await.unwrap();
-    assert_eq!(injection["status"]["phase"], "Recovered", "{injection:#}");
-    for target in ["active-settings", "injection-settings"] {
+    for target in targets {
         assert_eq!(
             cluster.get("v1", "configmaps", target).await.unwrap()["data"],
             json!({"mode": "normal"}),
@@ -73,11 +111,11 @@ async fn check_schedule_and_template(cluster: &ControlPlane) {
     }
 }
 
-fn check_report(cluster: &ControlPlane, release: &Release) {
+fn check_report(cluster: &ControlPlane, release: &Release, exit_code: i32) {
     let directory = cluster.directory.join("report");
     let output = cluster.plugin(&["report", "finished", "--exit-code", "--output", directory.to_str().unwrap()]);
     let messages = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success() && !messages.contains("warning"), "{messages}");
+    assert!(output.status.code() == Some(exit_code) && !messages.contains("warning"), "{messages}");
     let read = |file: &str| fs::read_to_string(directory.join(file)).unwrap();
     let compare = |file: &str, current: String, parse: fn(&str) -> Value| {
         difference::find(file, &parse(&release.read(&format!("finished/{file}"))), &parse(&current))
