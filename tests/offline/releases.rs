@@ -99,6 +99,14 @@ fn released_reasons_and_labels_exist() {
 }
 
 #[test]
+fn released_formats_are_read() {
+    let mut names = Names::default();
+    names.add("checkpoint (versions)", 1..=soak_api::checkpoint::LATEST_VERSION);
+    names.add("ticks of workers (prefixes)", [soak_analysis::load::Tick::PREFIX.trim_end()]);
+    check_names("formats", &names);
+}
+
+#[test]
 fn released_metrics_exist() {
     let (mut names, label) = (Names::default(), Regex::new(r#"(\w+)=""#).unwrap());
     for line in Metrics::example().render().unwrap().lines() {

@@ -7,8 +7,8 @@ use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 
 use super::{LoadStatus, RunState};
 
-/// Version of the checkpoint that this release writes. Increase it if an older release can't continue from a new checkpoint.
-const VERSION: u32 = 1;
+/// Highest version of a checkpoint that this release can read.
+pub const LATEST_VERSION: u32 = 2;
 
 /// Maximum length of a checkpoint in bytes.
 pub(crate) const MAX_BYTES: usize = 512 * 1024;
@@ -23,6 +23,16 @@ pub enum CheckpointError {
     Newer(String),
     /// The checkpoint is missing or damaged.
     Unreadable,
+}
+
+/// Returns the lowest version whose operators lose nothing of a state. An older operator ignores unknown fields, so each field without which
+/// it would continue the run wrongly needs a new version here. Runs that don't use the field keep working after a rollback.
+fn version(status: &RunState) -> u32 {
+    let phases = status.current_section.iter().flat_map(|section| &section.phases);
+    let repeats_fault = phases.flat_map(|phase| &phase.steps).any(|step| step.repetitions.is_some());
+    let has_loads = !status.loads.is_empty();
+    let has_setup_outputs = status.setup_steps.iter().any(|step| !step.outputs.is_empty());
+    if has_loads || repeats_fault || has_setup_outputs { 2 } else { 1 }
 }
 
 /// Returns the checkpoint of a state. If it is too long, provisional samples, messages of earlier attempts, and details of
@@ -66,14 +76,14 @@ fn encode(status: &RunState) -> serde_json::Result<String> {
     RunState::serialize(status, &mut serde_json::Serializer::new(&mut buffer))?;
     let encoder = buffer.into_inner().map_err(|error| serde_json::Error::io(error.into_error()))?;
     let bytes = encoder.finish().map_err(serde_json::Error::io)?;
-    let mut text = format!("{VERSION}:");
+    let mut text = format!("{}:", version(status));
     STANDARD.encode_string(bytes, &mut text);
     Ok(text)
 }
 
 pub(crate) fn read(checkpoint: &str) -> Result<RunState, CheckpointError> {
     let (version, state) = checkpoint.split_once(':').ok_or(CheckpointError::Unreadable)?;
-    if version.parse::<u32>().is_ok_and(|version| version > VERSION) {
+    if version.parse::<u32>().is_ok_and(|version| version > LATEST_VERSION) {
         return Err(CheckpointError::Newer(checkpoint.to_owned()));
     }
     let bytes = STANDARD.decode(state).map_err(|_| CheckpointError::Unreadable)?;

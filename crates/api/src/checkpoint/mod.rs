@@ -31,7 +31,7 @@ mod section;
 
 pub use check::{BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, Origin, ProvisionalSamples};
 pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
-pub use encoding::CheckpointError;
+pub use encoding::{CheckpointError, LATEST_VERSION};
 pub use load::{Activation, FaultWindow, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, Slot, Worker};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};

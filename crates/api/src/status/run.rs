@@ -444,9 +444,21 @@ mod tests {
         for checkpoint in ["", "1", "1:", "1:AAAA", "x:AAAA"] {
             assert_eq!(restored(checkpoint).checkpoint_error, Some(CheckpointError::Unreadable), "{checkpoint}");
         }
-        let newer = restored("2:future");
+        let newer = restored("99:future");
         assert_eq!((newer.phase, newer.attempt), (RunPhase::Running, 2));
-        assert_eq!(serde_json::to_value(newer).unwrap()["checkpoint"], "2:future", "the newer operator needs it");
+        assert_eq!(serde_json::to_value(newer).unwrap()["checkpoint"], "99:future", "the newer operator needs it");
+    }
+
+    #[test]
+    fn only_state_that_older_operator_would_lose_has_newer_version() {
+        let mut repeating = status();
+        repeating.current_section.as_mut().unwrap().phases[0].steps[0].repetitions = Some(Box::default());
+        let with_load = RunState { loads: vec![LoadStatus::default()], ..status() };
+        for (state, prefix) in [(status(), "1:"), (with_load, "2:"), (repeating, "2:")] {
+            let stored = serde_json::to_value(&state).unwrap();
+            assert!(stored["checkpoint"].as_str().unwrap().starts_with(prefix), "{state:?}");
+            assert_eq!(serde_json::from_value::<RunState>(stored).unwrap(), state);
+        }
     }
 
     #[test]
