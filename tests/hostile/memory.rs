@@ -52,7 +52,7 @@ const OBJECTS: usize = 100;
 /// Returns an object of 1 MiB that doesn't match its schema, so that the operator reports it with an event.
 fn large_object(number: usize) -> String {
     let metadata = json!({"name": format!("o{number}"), "namespace": "attacker", "uid": format!("u{number}"), "resourceVersion": "1"});
-    json!({"metadata": metadata, "spec": {"phases": "a".repeat(1 << 20)}}).to_string()
+    format!(r#"{{"metadata":{metadata},"spec":{{"phases":"{}"}}}}"#, "a".repeat(1 << 20))
 }
 
 /// Responds like an API server with [`OBJECTS`] large objects of each kind of the operator. Sends the objects of all events to `reported`.
@@ -85,6 +85,7 @@ async fn respond(request: Request<Body>, reported: mpsc::UnboundedSender<Value>)
 fn large_objects_of_one_tenant_do_not_fill_caches() {
     let _budget = WHOLE_BUDGET.blocking_lock();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let kinds = soak_api::crds().len();
     // Not printed, because this is the memory of many inputs together.
     let peak = allocation_counter::measure(|| {
         runtime.block_on(async {
@@ -114,7 +115,7 @@ fn large_objects_of_one_tenant_do_not_fill_caches() {
             let shutdown = async move { drop(stopped.await) };
             let all_reported = async {
                 let mut objects = HashSet::new();
-                while objects.len() < 4 * OBJECTS {
+                while objects.len() < kinds * OBJECTS {
                     let object = reported.recv().await.unwrap();
                     objects.insert((object["kind"].to_string(), object["name"].to_string()));
                 }

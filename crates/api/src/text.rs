@@ -31,6 +31,11 @@ pub fn tail(text: &str, bytes: usize) -> &str {
     }
 }
 
+/// Returns whether a string has a character that JSON must escape.
+pub fn needs_escapes_in_json(text: &str) -> bool {
+    text.bytes().any(|byte| matches!(byte, ..0x20 | b'"' | b'\\'))
+}
+
 /// Removes the codes that set the colors of a terminal, which many logs have.
 pub fn without_colors(text: &str) -> String {
     let mut parts = text.split("\x1b[");

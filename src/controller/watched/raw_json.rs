@@ -10,6 +10,8 @@ use serde::{
     de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor},
 };
 
+use soak_api::text;
+
 /// Depth at which `serde_json` rejects a document.
 const REJECTED_DEPTH: usize = 128;
 /// Maximum depth that is copied. The remaining levels are for the surrounding event or list.
@@ -29,7 +31,7 @@ impl<'de> Deserialize<'de> for RawJson {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut writer = Writer::default();
         writer.deserialize(deserializer)?;
-        Ok(Self(String::from_utf8_lossy(&writer.text).into()))
+        Ok(Self(str::from_utf8(&writer.text).map_err(D::Error::custom)?.into()))
     }
 }
 
@@ -101,7 +103,15 @@ impl<'de> Visitor<'de> for &mut Writer {
     }
 
     fn visit_str<E: Error>(self, value: &str) -> Result<(), E> {
-        self.write(value)
+        if text::needs_escapes_in_json(value) {
+            return self.write(value);
+        }
+        // Long strings rarely need escapes, and the serializer would take most of the time to read their object.
+        self.text.reserve(value.len() + 2);
+        for part in ["\"", value, "\""] {
+            self.text.extend_from_slice(part.as_bytes());
+        }
+        Ok(())
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
@@ -132,7 +142,7 @@ mod tests {
 
     #[test]
     fn text_is_kept() {
-        let text = r#"{"b":[1,-2,0.5,null,true,[],{}],"a\"":",\n"}"#;
+        let text = r#"{"b":[1,-2,0.5,null,true,[],{}],"a\"":",\n","c":["plain é","\"","\\","\u0001"]}"#;
         assert_eq!(&*serde_json::from_str::<RawJson>(text).unwrap().0, text);
     }
 }
