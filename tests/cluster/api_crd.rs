@@ -7,9 +7,6 @@ use serde_json::{Value, json};
 use crate::support::{Namespace, client, install_crds, wait_for};
 use soak_manifests::crds;
 
-/// Maximum size of a CRD. Client-side apply copies the CRD into an annotation, and annotations are limited to 262,144 bytes.
-const MAX_CRD_BYTES: usize = 255_000;
-
 /// Returns two clusters and these roles.
 fn hubs(roles: &Value) -> Value {
     json!({"clusters": [{"name": "hub-a"}, {"name": "hub-b", "kubeconfigSecretRef": {"name": "hub-b"}}], "roles": roles})
@@ -573,12 +570,11 @@ async fn kubectl_shows_printer_columns_and_short_name() {
 }
 
 #[tokio::test]
-async fn crds_are_small_and_cause_no_warnings() {
+async fn crds_fit_client_side_apply_and_cause_no_warnings() {
     let client = client().await;
     install_crds(&client).await;
     for mut crd in crds() {
         let text = crd.to_string();
-        assert!(text.len() < MAX_CRD_BYTES, "{} bytes", text.len());
         // Client-side apply copies the whole object into an annotation.
         let name = crd["metadata"]["name"].as_str().unwrap().to_owned();
         crd["metadata"]["annotations"] = json!({"kubectl.kubernetes.io/last-applied-configuration": text});

@@ -1,6 +1,14 @@
 - name: spike
-  load:                                          # fields of spec.loads[], and a duration
+  load:
     duration: 2m
-    rate: 2000
-    http:
+    rate: 100
+    stages: [{rate: 2000, duration: 10s}]
+    workers: 2
+    warmUp: 10s
+    minShare: 95%
+    stopAtFailureRate: 50%
+    http:                                        # or k6: {...}, or locust: {...}
       requests: [{name: front-page, url: "http://shop/"}]
+    env: [{name: TZ, value: UTC}]
+    resources: {requests: {cpu: 500m}}
+    template: {spec: {nodeSelector: {pool: load}}}

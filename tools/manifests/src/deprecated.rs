@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::RULES;
+use super::{RULES, remove_descriptions};
 use soak_api::renames::{Conversion, Field, Rule, Segment, Shape, segments, table};
 
 /// Adds the names of format 1 to a CRD.
@@ -129,12 +129,4 @@ fn require_either(field: &Field, parent: &mut Value) {
         parent["allOf"] = earlier.into_iter().chain([json!({"anyOf": either})]).collect();
     }
     parent.as_object_mut().filter(|_| is_empty).and_then(|it| it.remove("required"));
-}
-
-fn remove_descriptions(schema: &mut Value) {
-    let Value::Object(keywords) = schema else { return };
-    keywords.remove("description");
-    keywords.get_mut("items").into_iter().for_each(remove_descriptions);
-    let fields = keywords.get_mut("properties").and_then(Value::as_object_mut);
-    fields.into_iter().flatten().for_each(|(_, field)| remove_descriptions(field));
 }

@@ -5,6 +5,7 @@
 //!
 //! This crate may use `soak-api`. `cargo xtask generate` and the tests use it, but the product doesn't.
 
+mod copies;
 mod deprecated;
 
 use std::collections::BTreeSet;
@@ -36,6 +37,7 @@ pub fn crds() -> Vec<Value> {
 fn crds_with_rules() -> Vec<Value> {
     let mut crds = soak_api::crds();
     crds.iter_mut().for_each(deprecated::add);
+    copies::shorten(&mut crds[0]);
     crds
 }
 
@@ -168,6 +170,17 @@ fn remove_rules(schema: &mut Value) {
     }
 }
 
+/// Removes the descriptions of a schema and of all fields in it.
+fn remove_descriptions(schema: &mut Value) {
+    let Value::Object(keywords) = schema else { return };
+    keywords.remove("description");
+    for keyword in ["items", "additionalProperties"] {
+        keywords.get_mut(keyword).into_iter().for_each(remove_descriptions);
+    }
+    let fields = keywords.get_mut("properties").and_then(Value::as_object_mut);
+    fields.into_iter().flatten().for_each(|(_, field)| remove_descriptions(field));
+}
+
 /// Returns all fields of the specs that can't be changed, as the schemas define them. A field that only one of the kinds has is never
 /// set in the other.
 fn fixed_fields() -> BTreeSet<String> {
@@ -182,6 +195,30 @@ fn fixed_fields() -> BTreeSet<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Maximum size of a CRD as JSON. Client-side apply copies it into an annotation, and annotations are limited to 262,144 bytes.
+    const MAX_CRD_BYTES: usize = 200_000;
+
+    #[test]
+    fn crds_leave_room_for_client_side_apply() {
+        for crd in crds() {
+            let bytes = crd.to_string().len();
+            assert!(bytes <= MAX_CRD_BYTES, "{}: {bytes} bytes", crd["metadata"]["name"]);
+        }
+    }
+
+    /// A default would become part of the digest of stored runs, because the step is serialized as it was written.
+    #[test]
+    fn load_step_has_fields_of_loads_and_no_default() {
+        let crds = crds();
+        let fields = &spec_schema(&crds[0])["properties"];
+        let step = &fields["phases"]["items"]["properties"]["steps"]["items"]["properties"]["load"];
+        let names = |schema: &Value| schema["properties"].as_object().unwrap().keys().cloned().collect::<BTreeSet<_>>();
+        let difference = &names(step) ^ &names(&fields["loads"]["items"]);
+        assert_eq!(Vec::from_iter(difference), ["duration", "name"]);
+        assert!(!step.to_string().contains(r#""default":"#), "{step}");
+        assert_eq!(step["properties"]["k6"]["properties"]["script"].get("maxLength"), None);
+    }
 
     #[test]
     fn policy_has_each_rule_that_crd_lacks() {

@@ -13,10 +13,11 @@ const EXAMPLES: &str = "docs/reference/examples";
 /// Fields that all requests share. Only the section about loads describes their parts.
 const CONNECTION_FIELDS: [&str; 3] = ["auth", "tls", "valueFrom"];
 /// Objects that have the same fields as others, and the objects under which the reference describes them.
-const REPEATED: [(&str, &str); 4] = [
+const REPEATED: [(&str, &str); 5] = [
     ("spec.setup[]", "spec.phases[].steps[]"),
     ("spec.cleanup[]", "spec.phases[].steps[]"),
     ("spec.phases[].steps[].parallel[]", "spec.phases[].steps[]"),
+    ("spec.phases[].steps[].load.", "spec.loads[]."),
     ("spec.alternatives[].", "spec."),
 ];
 
@@ -74,7 +75,7 @@ impl Page<'_> {
                 let _ = writeln!(self.text, "| [`{name}`](connections.md) | {type_name} | {} |", describe(field));
                 continue;
             }
-            // An object without a schema, such as a `load` step, can still have an example.
+            // An object without a schema, such as a manifest, can still have an example.
             let with_example = || Some(format!("{path}.{name}")).filter(|it| self.example(it).is_some());
             let inner = inner_path(path, name, field).or_else(with_example);
             let described = inner.as_deref().map(described_path);

@@ -15,7 +15,7 @@ use crate::{Duration, FailureInjection, SoakRun, duration, renames};
 const NAMES: [&str; 8] =
     ["baseline", "checks", "cluster", "kubeconfigSecretRef", "phase", "roles", "secretName", "subresource"];
 
-static RUN: LazyLock<Fields> = LazyLock::new(|| Fields::from_spec(&SoakRun::crd()).with_load_steps());
+static RUN: LazyLock<Fields> = LazyLock::new(|| Fields::from_spec(&SoakRun::crd()));
 static INJECTION: LazyLock<Fields> = LazyLock::new(|| Fields::from_spec(&FailureInjection::crd()));
 
 /// A field that the schema does not have.
@@ -52,7 +52,7 @@ pub fn check_injection(spec: &Value, path: &str) -> Result<(), UnknownField> {
 ///
 /// Returns the first unknown field.
 pub fn check_load_step(step: &Value, path: &str) -> Result<(), UnknownField> {
-    RUN.load_step().check(step, path)
+    RUN.field("setup").field("load").check(step, path)
 }
 
 /// Replaces all strings that contain `${` in the constants of a run's spec, which are the fields in which the operator doesn't evaluate
@@ -158,34 +158,13 @@ impl Fields {
             .map_or(Self::Any, |spec| Self::of(spec, false))
     }
 
-    /// Returns the fields of a `load` step, given those of a run.
-    fn load_step(&self) -> Self {
-        let Self::Object(run) = self else { return Self::Any };
-        let Some(Self::List(load)) = run.get("loads") else { return Self::Any };
-        let mut step = (**load).clone();
-        if let Self::Object(fields) = &mut step {
-            fields.remove("name");
-            fields.insert("duration".into(), Self::Constant(ConstantType::Duration));
+    /// Returns a field of an object, or of the objects in a list.
+    fn field(&self, name: &str) -> &Self {
+        match self {
+            Self::Object(fields) => fields.get(name).unwrap_or(&Self::Any),
+            Self::List(item) => item.field(name),
+            _ => &Self::Any,
         }
-        step
-    }
-
-    /// Adds the fields of `load` steps to those of a run, because its schema lacks them.
-    fn with_load_steps(mut self) -> Self {
-        fn insert(fields: &mut Fields, step: &Fields) {
-            match fields {
-                Fields::Object(fields) => {
-                    for (name, field) in fields {
-                        if name == "load" { field.clone_from(step) } else { insert(field, step) }
-                    }
-                }
-                Fields::List(item) => insert(item, step),
-                _ => {}
-            }
-        }
-        let step = self.load_step();
-        insert(&mut self, &step);
-        self
     }
 
     /// Returns the fields of a schema. `is_name` says whether its strings are names, see [`NAMES`].

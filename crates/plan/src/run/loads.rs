@@ -1,4 +1,4 @@
-//! Parsed loads. The limits of the schema are checked again, because it applies to neither templates nor `load` steps.
+//! Parsed loads. The limits of the schema are checked again, because it applies neither to templates nor to all `load` steps.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -15,7 +15,7 @@ use soak_api::{
     spec::{
         connection::{Problem, RequestHeader},
         load::{HttpLoad, Load, LoadSpec, MAX_LOADS, MAX_RATE, MAX_STAGES, MAX_WORKERS, Script},
-        step::LoadStep,
+        step::{LoadStep, TimedLoad},
     },
 };
 
@@ -51,7 +51,7 @@ impl LoadPlan {
         path: &str,
         is_template: bool,
     ) -> Result<Self, PlanError> {
-        let (spec, duration) = step.parse(path).map_err(PlanError::unknown_field)?;
+        let TimedLoad { spec, duration } = step.fields(path).map_err(PlanError::unknown_field)?.clone();
         let stages = spec.stages.iter().map(|stage| stage.duration.as_std().as_millis()).sum::<u128>();
         let stages = u64::try_from(stages).ok().filter(|sum| *sum > 0 && !background).map(Duration::from_millis);
         let percentage = |text: &Option<String>, field: &str| match text.as_deref().filter(|_| !is_template) {
@@ -232,7 +232,7 @@ pub(super) fn parse_run_loads(loads: &[Load], names: &KnownNames<'_>) -> Result<
     check_unique("spec.loads", loads.iter().map(|load| load.name.as_str()))?;
     let parse = |(index, Load { name, spec }): (usize, &Load)| {
         let field = format!("spec.loads[{index}]");
-        let load = Some(Box::new(LoadStep(serde_json::to_value(spec).unwrap_or_default())));
+        let load = Some(Box::new(LoadStep::from(spec)));
         let mut step = parse_step(name.clone(), true, &StepBody { load, ..StepBody::default() }, &field, names)
             .map_err(|error| PlanError { path: error.path.replacen("].load", "]", 1), ..error })?;
         step.load.iter_mut().for_each(|load| Arc::make_mut(load).field.clone_from(&field));

@@ -130,7 +130,10 @@ fn undocumented_fields(crd: &Value) -> Vec<String> {
             let path = format!("{path}.{name}");
             match field["description"].as_str().unwrap_or_default() {
                 "" => found.push(path.clone()),
-                description if description.starts_with("Deprecated") => continue,
+                // The fields below these are described elsewhere.
+                description if description.starts_with("Deprecated") || description.contains("`kubectl explain ") => {
+                    continue;
+                }
                 _ => {}
             }
             walk(&path, field, found);

@@ -141,16 +141,13 @@ fn evaluate(plan: &LoadPlan, fields: &LoadStep, templates: &Value, scope: &Scope
     let rendered = render_json(templates, scope);
     let mut rendered =
         rendered.map_err(|error| StepResult::failed(Reason::InvalidExpression, format!("{}: {error}", plan.field)))?;
-    for script in LoadStep::SCRIPTS {
-        if let Some((source, field)) = fields.0.pointer(script).zip(rendered.pointer_mut(script)) {
-            field.clone_from(source);
-        }
-    }
     if let Some(generator) = rendered.get_mut(plan.spec.generator()) {
         keep_strings(&templates[plan.spec.generator()], generator);
     }
-    let parsed = LoadStep(rendered).parse(&plan.field);
-    parsed.map(|(spec, _)| spec).map_err(|error| StepResult::failed(Reason::Invalid, error.to_string()))
+    match fields.with_evaluated(rendered).fields(&plan.field) {
+        Ok(load) => Ok(load.spec.clone()),
+        Err(error) => Err(StepResult::failed(Reason::Invalid, error.to_string())),
+    }
 }
 
 /// Converts the results of expressions such as `${cycle.number}` back to strings.

@@ -39,7 +39,7 @@ pub use http::{Header, HttpStep, check_target};
 pub use inject::InjectStep;
 pub use job::JobStep;
 pub use list::ListStep;
-pub use load::LoadStep;
+pub use load::{LoadStep, TimedLoad};
 pub use patch::{PatchStep, PatchType};
 pub use pod::PodStep;
 pub use resource::ResourceStep;
@@ -76,8 +76,7 @@ macro_rules! step_kinds {
             list "list" List(ListStep);
             /// HTTP request that the operator sends.
             http "http" Http(HttpStep);
-            /// Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase
-            /// ends. Checks and expressions read its results as `loads.STEP`.
+            /// Load to send. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
             load "load" Load(LoadStep);
             /// Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`,
             /// `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also
