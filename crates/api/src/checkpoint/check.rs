@@ -111,6 +111,15 @@ pub struct ProvisionalSamples {
     pub samples: Vec<String>,
 }
 
+/// Number of cycles in which a step has returned the output of a check, and in which it has succeeded without it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutputCycles {
+    /// Number of cycles with the output.
+    pub returned: u32,
+    /// Number of cycles without it.
+    pub omitted: u32,
+}
+
 /// State of all checks and coverage conditions of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -122,6 +131,9 @@ pub struct ChecksState {
     /// Samples that replace those in `samples` if the operator restarts during the current cycle.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub provisional_samples: BTreeMap<String, ProvisionalSamples>,
+    /// Cycles with and without the output, by the name of its check.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub output_cycles: BTreeMap<String, OutputCycles>,
     /// Number of cycles in which each coverage condition was true, with its latest error.
     pub coverage: BTreeMap<String, (u32, Option<String>)>,
     /// Measurements of earlier runs.

@@ -29,7 +29,7 @@ mod notification;
 mod results;
 mod section;
 
-pub use check::{BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, Origin, ProvisionalSamples};
+pub use check::{BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, Origin, OutputCycles, ProvisionalSamples};
 pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
 pub use encoding::{CheckpointError, LATEST_VERSION};
 pub use load::{Activation, FaultWindow, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, Slot, Worker};

@@ -261,6 +261,9 @@ pub struct StepStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "outputs_schema")]
     pub outputs: BTreeMap<String, OutputValue>,
+    /// Whether the step wrote what looks like further outputs, but they can't be read.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_unread_outputs: bool,
     /// Last five earlier attempts, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous_attempts: Vec<PreviousAttempt>,

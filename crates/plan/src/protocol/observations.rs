@@ -25,6 +25,8 @@ pub struct StepResult {
     /// Failure. Unset if the attempt succeeded.
     pub failure: Option<Failure>,
     pub outputs: BTreeMap<String, OutputValue>,
+    /// Whether the step wrote what looks like further outputs, but they can't be read.
+    pub has_unread_outputs: bool,
     pub exit_code: Option<i32>,
     /// Time at which the step started to run, if the cluster reports it.
     pub running_at: Option<DateTime<Utc>>,

@@ -40,6 +40,19 @@ pub(crate) fn parse(message: &str) -> Result<Outputs, String> {
     Ok(fields.into_iter().filter_map(|(name, value)| to_output(name, &value).ok()).collect())
 }
 
+/// Returns whether a message has `NAME=` or `"NAME":` for a name that is not among its outputs. Such a value was invalid, contradictory or in
+/// the wrong place, and could be the one that fails a check.
+pub(crate) fn has_unread(message: &str, outputs: &Outputs) -> bool {
+    let is_name_part = |c: char| c.is_ascii_alphanumeric() || c == '_';
+    let separators = message.match_indices(['=', ':']);
+    let mut names = separators.filter_map(|(at, separator)| {
+        let before = message[..at].trim_end_matches(' ');
+        let before = if separator == ":" { before.strip_suffix(['"', '\''])? } else { before };
+        before.rsplit(|c| !is_name_part(c)).next()
+    });
+    names.any(|name| !name.is_empty() && !outputs.contains_key(name))
+}
+
 fn parse_object(text: &str) -> Result<Map<String, Value>, String> {
     let fields: Map<String, Value> = serde_json::from_str(text).map_err(|error| {
         // The line is quoted as a whole, because the redaction would not find a part of a secret value.
@@ -179,6 +192,19 @@ mod tests {
             ["started\n{\"v\": 900}\n{\"v\": 1}", "v=900\nv=1", "port=80\nrefused", "set v=1", "done\n{a, b}"]
         {
             assert_eq!(parse(message), Ok(Outputs::new()), "{message}");
+        }
+    }
+
+    #[test]
+    fn omitted_output_differs_from_unread_one() {
+        let has_unread = |message| has_unread(message, &parse(message).unwrap());
+        for message in ["", "nothing to do: no garbage", "{}", r#"{"other": 1}"#, "done\nother=1"] {
+            assert!(!has_unread(message), "{message}");
+        }
+        for message in
+            ["v=900\nv=1", "v = 900", "v=900\ndone", "log\n{\"v\": null}", "log\n{\"v\": NaN}", "log {'v': 9}"]
+        {
+            assert!(has_unread(message), "{message}");
         }
     }
 

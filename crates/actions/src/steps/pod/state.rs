@@ -126,8 +126,10 @@ fn main_container_result(pod: &PodSummary, terminated: &Terminated<'_>, timed_ou
     let outputs = outputs_file::parse(terminated.message);
     let failure = main_container_failure(pod, terminated, timed_out, outputs.as_ref().err());
     let result = with_exit_code(failure.unwrap_or_else(StepResult::succeeded), terminated.exit_code);
+    let outputs = outputs.unwrap_or_default();
     StepResult {
-        outputs: outputs.unwrap_or_default(),
+        has_unread_outputs: outputs_file::has_unread(terminated.message, &outputs),
+        outputs,
         running_at: terminated.started_at,
         finished_at: terminated.finished_at,
         ..result

@@ -62,8 +62,18 @@ pub(super) fn finish_attempt(
     result: StepResult,
     context: &mut Context<'_>,
 ) {
-    let StepResult { failure, outputs, exit_code, running_at, finished_at, pod, node, failed_pods, skipped: _ } =
-        result;
+    let StepResult {
+        failure,
+        outputs,
+        has_unread_outputs,
+        exit_code,
+        running_at,
+        finished_at,
+        pod,
+        node,
+        failed_pods,
+        skipped: _,
+    } = result;
     step.failed_pods = failed_pods;
     for failure in step.failed_pods.iter_mut().flat_map(|pods| &mut pods.failures) {
         failure.message = text::cut(&failure.message, text::MESSAGE);
@@ -77,6 +87,7 @@ pub(super) fn finish_attempt(
     step.exit_code = exit_code;
     step.pod = pod.or(step.pod.take());
     step.node = node;
+    step.has_unread_outputs = has_unread_outputs;
     let unusable = store_outputs(step, outputs, context).err();
     if is_stopping_after_failure(step) {
         // The operator can receive the result late, for example because the cluster was unreachable.

@@ -166,7 +166,7 @@ fn read(
                 cycle.failure.as_ref().is_some_and(|it| it.transient || statistic == Statistic::FailureRate);
             return Some((Sketch::of(has_failed.into()), Sketch::default()));
         }
-        MetricSource::Output { step, name } if is_missing(step, name, cycle) => return None,
+        MetricSource::Output { .. } if find_output(metric, cycle) == Some(Presence::Lost) => return None,
         _ => {}
     }
     let found = measurements.iter().filter(|it| metric.includes(&it.metric));
@@ -178,22 +178,39 @@ fn read(
     is_usable.then(|| (values.collect(), bounds.collect()))
 }
 
-/// Returns whether a step lacks an output, so that a check would see only the good samples.
-fn is_missing(selector: &str, output: &str, cycle: &SectionStatus) -> bool {
+/// State of an output in a cycle, from the best to the worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Presence {
+    Returned,
+    /// The step had nothing to report, so the check judges the other cycles.
+    Omitted,
+    /// The value may have been a bad one, so the check would see only the good samples.
+    Lost,
+}
+
+/// Returns the state of the output that a metric reads. Returns `None` if the metric is no output, or if no step had to return it.
+pub(super) fn find_output(metric: &MetricPlan, cycle: &SectionStatus) -> Option<Presence> {
+    let MetricSource::Output { step: selector, name: output } = &metric.source else { return None };
     let steps = cycle.phases.iter().flat_map(|phase| &phase.steps);
     let steps = steps.filter(|it| MetricSource::selects(selector, &it.name) && it.state.has_run());
-    // Steps of different phases can have the same name, and only one of them needs to have the output.
-    let is_returned = |name: &str| steps.clone().any(|it| it.name == name && it.outputs.contains_key(output));
-    let is_lost = |step: &StepStatus| match step.state {
+    let returning: Vec<&str> = steps.clone().filter(|it| it.outputs.contains_key(output)).map(|it| &*it.name).collect();
+    let presence = |step: &StepStatus| match step.state {
+        _ if step.outputs.contains_key(output) => Some(Presence::Returned),
         // The measurements have a bound for an unknown recovery, unless the phase ended first.
         _ if output == InjectStep::TIME_TO_RECOVER => {
-            step.state == StepState::Succeeded && step.stop_requested_at.is_some() && step.fault().is_some()
+            let has_ended_first = step.state == StepState::Succeeded && step.stop_requested_at.is_some();
+            (has_ended_first && step.fault().is_some()).then_some(Presence::Lost)
         }
         // A background step also succeeds if it was killed before it wrote its outputs.
-        StepState::Succeeded => !is_returned(&step.name) || step.exit_code.is_some_and(|code| code != 0),
+        StepState::Succeeded if step.exit_code.is_some_and(|code| code != 0) => Some(Presence::Lost),
+        // Steps of different phases can have the same name, and only one of them needs to have the output.
+        StepState::Succeeded if returning.contains(&&*step.name) => None,
+        // The members of a group report together, so a silent one has a problem.
+        StepState::Succeeded if step.has_unread_outputs || !returning.is_empty() => Some(Presence::Lost),
+        StepState::Succeeded => Some(Presence::Omitted),
         // Nothing else counts a tolerated failure.
-        StepState::Failed => cycle.outcome == Some(Outcome::Succeeded),
-        _ => false,
+        StepState::Failed if cycle.outcome == Some(Outcome::Succeeded) => Some(Presence::Lost),
+        _ => None,
     };
-    steps.clone().filter(|it| !it.outputs.contains_key(output)).any(is_lost)
+    steps.filter_map(presence).max()
 }

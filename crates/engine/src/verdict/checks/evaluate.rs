@@ -10,7 +10,7 @@ use crate::{Context, monitor, verdict::DEFAULT_CONFIDENCE};
 use soak_analysis::{Baseline, Goal, Measurement, Range, Samples, Verdict, load::Histogram};
 use soak_api::{
     RunState,
-    checkpoint::{CheckResult, CheckStatus, ChecksState, Evidence, Origin, Outcome},
+    checkpoint::{CheckResult, CheckStatus, ChecksState, Evidence, Origin, Outcome, OutputCycles},
     format,
     spec::{criteria::Statistic, step::InjectStep},
     text,
@@ -63,6 +63,12 @@ pub(super) fn evaluate(
         } else {
             format!("; the accepted regression expired on {until}: {reason}")
         };
+        result.status.message.push_str(&note);
+    }
+    if let Some(OutputCycles { returned: returned @ 1.., omitted: omitted @ 1.. }) =
+        state.output_cycles.get(&check.name)
+    {
+        let note = format!("; {returned} of {} cycles had the output", returned + omitted);
         result.status.message.push_str(&note);
     }
     if let Some(warning) = &check.warning {
@@ -314,7 +320,7 @@ impl Evaluation<'_> {
                     "the phase ended before the recovery"
                 }
                 _ => {
-                    "the output was missing (the step did not write it, failed or was killed) or invalid (must be a finite number or a histogram)"
+                    "the output was missing (the step failed, was killed, or lacked what the rest of its group returned) or invalid (must be one finite number or a histogram)"
                 }
             };
             return Some(format!("; in {unusable} of the cycles, {cause}"));
@@ -349,7 +355,8 @@ impl Evaluation<'_> {
             _ if count == 0 && matches!(metric.source, MetricSource::Output { .. }) && self.check.per.is_none() => {
                 let is_merged = metric.name.contains("/*");
                 let subject = if is_merged { "the steps never all" } else { "the step never" };
-                if self.samples.problems.count() == 0 {
+                let was_omitted = self.state.output_cycles.get(&self.check.name).is_some_and(|it| it.omitted > 0);
+                if self.samples.problems.count() == 0 && !was_omitted {
                     return "it has no samples yet, because the step has not run".into();
                 }
                 format!("{subject} returned this output as a number or a histogram")

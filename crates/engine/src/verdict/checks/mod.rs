@@ -16,7 +16,7 @@ use std::collections::btree_map::Entry;
 use chrono::{DateTime, Utc};
 
 use crate::{Context, loads, monitor};
-use collect::CheckSamples;
+use collect::{CheckSamples, Presence};
 use soak_api::{
     RunState,
     checkpoint::{
@@ -51,6 +51,7 @@ pub(crate) fn add_cycle(
         samples.add_cycle(check, cycle, measurements);
         samples.add_monitor(check, context.observations, period, finished_at.timestamp_millis());
         state.samples.insert(check.name.clone(), samples.encode());
+        count_output(check, cycle, &mut state);
     }
     state.provisional_samples.clear();
     state.period = Some((period.0, finished_at));
@@ -68,6 +69,18 @@ pub(crate) fn add_cycle(
     }
     status.checks = Some(state);
     update_results(plan, status, context);
+}
+
+/// Counts whether a cycle has the outputs that a check reads.
+fn count_output(check: &CheckPlan, cycle: &SectionStatus, state: &mut ChecksState) {
+    let metrics = check.per.iter().chain([&check.metric]);
+    let Some(presence) = metrics.filter_map(|metric| collect::find_output(metric, cycle)).max() else { return };
+    let cycles = state.output_cycles.entry(check.name.clone()).or_default();
+    match presence {
+        Presence::Returned => cycles.returned += 1,
+        Presence::Omitted => cycles.omitted += 1,
+        Presence::Lost => {}
+    }
 }
 
 /// Adds the requests of loads to the checks. Those that arrive after the last cycle still change the results.

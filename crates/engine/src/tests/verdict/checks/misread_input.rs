@@ -59,10 +59,22 @@ fn ratio_converts_units_of_same_kind() {
 }
 
 #[test]
-fn successful_step_without_checked_output_prevents_success() {
-    let world = World::new(spec(3, check(json!({"statistic": "Max", "max": 100}))));
-    let status = execute_with(world, |cycle, _| returning(if cycle == 2 { json!({}) } else { json!({"x": 10}) }));
-    expect(&status, Inconclusive, "in 1 of the cycles, the output was missing");
+fn output_of_some_cycles_is_judged_on_these_cycles() {
+    for (value, phase) in [(10, Succeeded), (900, Failed)] {
+        let world = World::new(spec(3, check(json!({"statistic": "Max", "max": 100}))));
+        let status = execute_with(world, |cycle, _| returning(if cycle == 2 { json!({"x": value}) } else { json!({}) }));
+        expect(&status, phase, "; 1 of 3 cycles had the output");
+    }
+}
+
+#[test]
+fn output_that_cannot_be_read_prevents_success() {
+    let unread = StepResult { has_unread_outputs: true, ..StepResult::succeeded() };
+    for bad in [unread, returning(json!({"x": "n/a"}))] {
+        let world = World::new(spec(3, check(json!({"statistic": "Max", "max": 100}))));
+        let status = execute_with(world, |cycle, _| if cycle == 2 { bad.clone() } else { returning(json!({"x": 10})) });
+        expect(&status, Inconclusive, "in 1 of the cycles, the output was missing");
+    }
 }
 
 fn query(policy: &str) -> Value {
