@@ -43,7 +43,7 @@ pub use library::quantity::parse_quantity;
 pub use response::body_error;
 pub use scope::Scope;
 pub use template::{Template, check_json, render_json, render_text};
-pub use variables::{Reference, VariableNames};
+pub use variables::{Reference, VariableNames, closest_match};
 
 /// Maximum length of an expression in bytes.
 pub const MAX_SOURCE_BYTES: usize = 4_096;

@@ -76,7 +76,7 @@ pub(super) fn join_names<'a>(names: impl Iterator<Item = &'a str>) -> String {
 }
 
 /// Returns the known name that is closest to the written one, if it is close enough for a typo.
-pub(super) fn closest_match<'a>(written: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub fn closest_match<'a>(written: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     // The time of a comparison is the product of both lengths.
     let comparable = |name: &str| name.to_lowercase().chars().take(64).collect::<String>();
     let allowed = (written.chars().count() / 3).clamp(1, 3);

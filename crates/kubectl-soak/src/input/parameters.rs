@@ -6,6 +6,7 @@ use regex::Regex;
 use serde_json::{Value, json};
 
 use crate::{error::CliError, output::print::warn};
+use soak_expr::closest_match;
 
 /// Matches `params.NAME` and `params["NAME"]`. A match without a name is an expression that can read any parameter.
 static REFERENCE: LazyLock<Regex> = LazyLock::new(|| {
@@ -51,7 +52,8 @@ impl KnownParameters {
 ///
 /// # Errors
 ///
-/// Returns an error if the run neither declares nor reads one of them. The operator checks the parameters of a template.
+/// Returns an error if a name is unknown, but close to that of a parameter. Other unknown names cause a warning, because pipelines pass the same
+/// parameters to several runs. The operator checks the parameters of a template.
 pub fn set(mut run: Value, parameters: &[(String, String)]) -> Result<Value, CliError> {
     if parameters.is_empty() {
         return Ok(run);
@@ -72,10 +74,13 @@ pub fn set(mut run: Value, parameters: &[(String, String)]) -> Result<Value, Cli
     let available = if available.is_empty() { "none" } else { &available };
     for (name, _) in parameters.iter().filter(|(name, _)| !known.names.contains(name)) {
         let problem = format!("--set: the run has no parameter {name} (available: {available})");
-        if !known.may_have_more {
-            return Err(CliError::InvalidRun(format!("{problem}; correct the name, or add it to spec.parameters")));
+        if known.may_have_more {
+            warn(format_args!("warning: {problem}; only an expression that reads all of params can use it"));
+        } else if let Some(meant) = closest_match(name, known.names.iter().map(String::as_str)) {
+            return Err(CliError::InvalidRun(format!("{problem}; write {meant}, or add {name} to spec.parameters")));
+        } else {
+            warn(format_args!("warning: {problem}, so the value has no effect"));
         }
-        warn(format_args!("warning: {problem}; only an expression that reads all of params can use it"));
     }
     Ok(run)
 }
@@ -97,7 +102,14 @@ mod tests {
         let error = set_one(&spec, "user").unwrap_err();
         assert!(error.contains("the run has no parameter user (available: image, users)"), "{error}");
         assert_eq!(set_one(&spec, "users").unwrap(), json!([parameters[1], {"name": "users", "value": "500"}]));
-        assert!(set_one(&json!({}), "users").unwrap_err().contains("(available: none)"));
+    }
+
+    #[test]
+    fn unused_parameter_is_accepted() {
+        let parameters = json!([{"name": "users", "value": "10"}]);
+        let commit = json!({"name": "commit", "value": "500"});
+        assert_eq!(set_one(&json!({"parameters": parameters}), "commit").unwrap(), json!([parameters[0], commit]));
+        assert_eq!(set_one(&json!({}), "commit").unwrap(), json!([commit]));
     }
 
     #[test]
