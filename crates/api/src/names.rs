@@ -112,7 +112,7 @@ pub mod event {
     documented! {
         /// The run has started its first step.
         pub const RUN_STARTED: &str = "RunStarted";
-        /// Only one of a threshold and its metric has a unit, so the threshold can mean something else than intended. The run continues.
+        /// A threshold can mean something else than intended: only it or only its metric has a unit, or `m` can be minutes or thousandths. The run continues.
         pub const AMBIGUOUS_THRESHOLD: &str = "AmbiguousThreshold";
         /// A run starts although it lacks a permission, for example for a Secret whose values it should redact. The message has the consequence.
         pub const PERMISSION_MISSING: &str = "PermissionMissing";

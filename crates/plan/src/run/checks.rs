@@ -5,7 +5,10 @@ use std::sync::Arc;
 use chrono::NaiveDate;
 use serde_json::Value;
 
-use super::{LoadPlan, PhasePlan, thresholds::Scale};
+use super::{
+    LoadPlan, PhasePlan,
+    thresholds::{Scale, find_ambiguous_minutes},
+};
 use crate::{
     PlanError,
     monitor::{MonitorPlan, RESOURCES, Source},
@@ -197,8 +200,11 @@ impl Metrics<'_> {
         let accepted_thresholds = accept.iter().flat_map(|it| [("accept.min", &it.min), ("accept.max", &it.max)]);
         let mut thresholds =
             [("min", min), ("max", max)].into_iter().chain(accepted_thresholds).filter(|_| !is_certain);
-        let warning =
-            thresholds.find_map(|(field, it)| Some(invalid(field, &scale.find_ambiguity(it.as_ref()?, &metric.name)?)));
+        let find_ambiguity = |threshold: &Value| match scale.find_ambiguity(threshold, &metric.name) {
+            None if !metric.has_fixed_unit => find_ambiguous_minutes(threshold, &metric.name, unit),
+            found => found,
+        };
+        let warning = thresholds.find_map(|(field, it)| Some(invalid(field, &find_ambiguity(it.as_ref()?)?)));
         let min_samples = min_samples.unwrap_or(statistic.min_samples()).into();
         let (statistic, unit) = (*statistic, unit.symbol());
         Ok(CheckPlan { name, metric, per, statistic, unit, range, min_samples, accepted, warning })

@@ -92,6 +92,17 @@ impl Scale {
     }
 }
 
+/// Returns a warning if a threshold such as `500m` means minutes only because of a short ending such as `Ms`. As a quantity, it would be 0.5.
+pub(super) fn find_ambiguous_minutes(threshold: &Value, metric: &str, unit: Unit) -> Option<String> {
+    let text = threshold.as_str()?;
+    let minutes: f64 = text.strip_suffix('m')?.parse().ok()?;
+    let names_unit = ["seconds", "milliseconds"].iter().any(|word| strip_word(metric, word).is_some());
+    (unit.dimension() == Dimension::Time && minutes != 0.0 && !names_unit).then(|| {
+        let quantity = format::number(minutes / 1e3);
+        format!("{text} means {minutes} minutes, not {quantity}; to confirm that, write {text}0s or set the field unit")
+    })
+}
+
 /// Returns a threshold that has no unit, such as `200` or `2k`.
 fn plain_number(threshold: &Value) -> Option<f64> {
     let text = threshold.as_str().unwrap_or_default();

@@ -21,6 +21,8 @@ fn thresholds_are_converted_to_unit_of_metric() {
         ("errorRatio", 0.02, json!({"max": "5%"}), Succeeded, "is 2 %"),
         ("latencyMilliSeconds", 900.0, json!({"max": "2s"}), Succeeded, "is 900 ms"),
         ("latencyMicroSeconds", 900.0, json!({"max": "2s"}), Succeeded, "is 0.9 ms"),
+        ("lagSeconds", 30.0, json!({"max": "5m"}), Succeeded, "must be at most 5 min"),
+        ("lagMs", 30.0, json!({"max": "5m0s"}), Succeeded, "must be at most 5 min"),
         ("lag", 30.0, json!({"max": "5m", "unit": "Seconds"}), Succeeded, "must be at most 5 min"),
     ] {
         let status = with_output(name, value, fields);
@@ -39,6 +41,7 @@ fn threshold_without_matching_unit_keeps_its_meaning_with_warning() {
             Failed,
             "5m means 0.005, because steps.call.outputs.lag has no unit; set the field unit",
         ),
+        ("latencyMs", 900.0, json!({"max": "500m"}), Succeeded, "warning: 500m means 500 minutes, not 0.5"),
         ("success", 40.0, json!({"min": "99%"}), Succeeded, "warning: 99% means 0.99"),
         ("successPercent", 40.0, json!({"min": 99}), Failed, "warning: 99 has no unit, so it means 99 percent"),
         ("heapMegabytes", 900.0, json!({"max": "1k"}), Succeeded, "it means 1k megabytes"),
@@ -62,7 +65,8 @@ fn ratio_converts_units_of_same_kind() {
 fn output_of_some_cycles_is_judged_on_these_cycles() {
     for (value, phase) in [(10, Succeeded), (900, Failed)] {
         let world = World::new(spec(3, check(json!({"statistic": "Max", "max": 100}))));
-        let status = execute_with(world, |cycle, _| returning(if cycle == 2 { json!({"x": value}) } else { json!({}) }));
+        let status =
+            execute_with(world, |cycle, _| returning(if cycle == 2 { json!({"x": value}) } else { json!({}) }));
         expect(&status, phase, "; 1 of 3 cycles had the output");
     }
 }
