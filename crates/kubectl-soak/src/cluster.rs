@@ -2,18 +2,20 @@
 
 use std::{fmt::Debug, path::PathBuf, time::Duration};
 
+use futures::{Stream, TryStreamExt};
 use k8s_openapi::{NamespaceResourceScope, api::core::v1::Secret};
 use kube::{
     Api, Client, Config, Resource, ResourceExt,
-    api::{ApiResource, DynamicObject, ListParams, Patch, PatchParams},
+    api::{ApiResource, DynamicObject, ListParams, ObjectMeta, Patch, PatchParams},
     config::{KubeConfigOptions, Kubeconfig},
+    runtime::{WatchStreamExt, watcher},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::{commands::arguments::ClusterOptions, output::print::warn};
 use soak_api::{
-    FailureInjection, ObjectStore, RunState, SoakRun, SoakSchedule,
+    FailureInjection, ObjectStore, RunState, SoakRun, SoakRunSpec, SoakSchedule,
     names::label,
     records::{CycleRecord, RunRef},
     renames::{self, table::OPERATOR},
@@ -82,6 +84,22 @@ impl From<kube::Error> for ClusterError {
     }
 }
 
+/// Run whose spec can be invalid. Its status then says why, and it must not hide the other runs of a list.
+#[derive(Clone, Debug, serde::Deserialize, Resource)]
+#[resource(inherit = SoakRun)]
+struct StoredRun {
+    metadata: ObjectMeta,
+    spec: Value,
+    status: Option<RunState>,
+}
+
+impl From<StoredRun> for SoakRun {
+    fn from(StoredRun { metadata, spec, status }: StoredRun) -> Self {
+        let spec = renames::parse(spec.clone()).ok().or_else(|| SoakRunSpec::salvage(spec)).unwrap_or_default();
+        Self { metadata, spec, status }
+    }
+}
+
 /// Cluster that is accessed with the permissions of the user.
 #[derive(Clone)]
 pub struct Cluster {
@@ -144,9 +162,13 @@ impl Cluster {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    /// Returns the API of the runs in the namespace.
-    pub fn runs(&self) -> Api<SoakRun> {
+    fn runs(&self) -> Api<StoredRun> {
         self.api()
+    }
+
+    /// Returns each version of a run, and `None` after its deletion. The watch continues after an error.
+    pub fn watch_run(&self, name: &str) -> impl Stream<Item = watcher::Result<Option<SoakRun>>> + use<> {
+        watcher::watch_object(self.runs(), name).default_backoff().map_ok(|run| run.map(Into::into))
     }
 
     /// Returns the API of runs as the API server returns them. The typed one removes empty lists and unknown fields.
@@ -162,7 +184,7 @@ impl Cluster {
 
     /// Returns the runs that match a label selector.
     pub async fn list_runs(&self, selector: &str) -> Result<Vec<SoakRun>, ClusterError> {
-        list(&self.runs(), selector).await
+        Ok(list(&self.runs(), selector).await?.into_iter().map(Into::into).collect())
     }
 
     /// Returns the injections that a run has created.
@@ -202,7 +224,7 @@ impl Cluster {
 
     /// Returns a run as the API server stores it.
     pub async fn get_run(&self, name: &str) -> Result<SoakRun, ClusterError> {
-        self.runs().get_opt(name).await?.ok_or_else(|| self.not_found("soakruns", name))
+        self.runs().get_opt(name).await?.map(Into::into).ok_or_else(|| self.not_found("soakruns", name))
     }
 
     /// Sets fields of a run's spec.

@@ -1,6 +1,9 @@
 //! Errors in specs, which all parsers share.
 
-use soak_api::spec::fields::UnknownField;
+use soak_api::{
+    renames::{self, Upgradable},
+    spec::fields::UnknownField,
+};
 use soak_expr::{ExprError, Reference};
 
 /// Maximum length of the path and of the problem of an error, in bytes. Both can quote the spec, and errors are cached.
@@ -20,6 +23,19 @@ impl PlanError {
     pub fn new(path: impl Into<String>, problem: impl Into<String>) -> Self {
         let [path, problem] = [path.into(), problem.into()].map(|part| soak_api::text::cut(&part, MAX_ERROR_PART));
         Self { path, problem }
+    }
+
+    /// Parses the spec of an object.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first field that has the wrong type or format.
+    pub fn parse_spec<T: Upgradable>(spec: serde_json::Value) -> Result<T, Self> {
+        renames::parse(spec).map_err(|error| {
+            let path =
+                if error.path().iter().len() == 0 { "spec".to_owned() } else { format!("spec.{}", error.path()) };
+            Self::new(path, error.inner().to_string())
+        })
     }
 
     pub(crate) fn unknown_field(UnknownField { path, problem }: UnknownField) -> Self {

@@ -31,7 +31,10 @@ use crate::controller::watched::run::CachedRun;
 use cache::{BACKOFF, RunCache};
 use context::RunContext;
 use machine::RunReconciler;
-use prepare::template::{self, ResolveError};
+use prepare::{
+    plans::PlanResult,
+    template::{self, ResolveError},
+};
 use serde_json::json;
 use soak_api::{
     Reason, SoakRun,
@@ -95,7 +98,7 @@ impl Reconciler for RunController {
     }
 
     fn record_conflict(cache: &RunCache, stored: CachedRun) -> bool {
-        stored.parse().map(|run| cache.record_conflict(run)).is_ok()
+        stored.parse_or_salvage().map(|run| cache.record_conflict(run)).is_ok()
     }
 
     fn record_error(cache: &RunCache) {
@@ -129,6 +132,15 @@ async fn report_waiting(ctx: &RunContext, run: &CachedRun, error: &OutOfMemory) 
     }
 }
 
+/// Returns the plan of a run. A salvaged spec has no phases, so its error comes from the stored one.
+fn plan_of(ctx: &RunContext, run: &SoakRun, cached: &CachedRun) -> PlanResult {
+    let may_be_salvaged = run.spec.phases.is_empty() && run.spec.template_ref.is_none();
+    match may_be_salvaged.then(|| cached.spec_error()).flatten() {
+        Some(error) => Err(Arc::new(error)),
+        None => ctx.plans.get(run),
+    }
+}
+
 async fn reconcile_run(
     cached: &CachedRun,
     cache: &Arc<RunCache>,
@@ -137,7 +149,7 @@ async fn reconcile_run(
     let metadata = cached.meta();
     let run = match cache.latest(metadata) {
         Some(run) => run,
-        None => match cached.parse() {
+        None => match cached.parse_or_salvage() {
             Ok(run) => Arc::new(run),
             Err(error) => {
                 // No decision will use and remove the results of tasks, which can be large.
@@ -177,7 +189,7 @@ async fn reconcile_run(
                 let digest = run.status.as_ref().map(|status| status.spec_digest.as_str()).unwrap_or_default();
                 (run.clone(), ctx.plans.get_by_digest(&run, digest.into()))
             }
-            Ok(run) => (run.clone(), ctx.plans.get(&run)),
+            Ok(run) => (run.clone(), plan_of(ctx, &run, cached)),
             Err(ResolveError::Invalid(error)) => (run, Err(Arc::new(error))),
             Err(ResolveError::Missing(event)) => {
                 let error = PlanError::new("spec.templateRef", &event.message);

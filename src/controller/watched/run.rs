@@ -14,13 +14,13 @@ use serde_json::Value;
 
 use super::{Cached, Received, Watched, content::MAX_SHORT_CONTENT, metadata::ReadMetadata, raw_json::RawJson};
 use soak_api::{
-    RunState, SoakRun, SoakSchedule, SoakSearch,
+    RunState, SoakRun, SoakRunSpec, SoakSchedule, SoakSearch,
     checkpoint::RunPhase,
     renames::{self, Shape},
     spec::soakschedule::History,
 };
 use soak_engine::schedule::RunObservation;
-use soak_plan::run::template;
+use soak_plan::{PlanError, run::template};
 
 /// Cached run.
 pub type CachedRun = Cached<SoakRun>;
@@ -135,6 +135,24 @@ impl CachedRun {
         })
     }
 
+    /// Parses the run. Of an invalid spec, keeps what is needed to fail the run, see [`spec_error`](Self::spec_error).
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the status is unreadable, or if the spec is too large or has no service account.
+    pub fn parse_or_salvage(&self) -> Result<SoakRun, String> {
+        self.parse().or_else(|error| {
+            let salvaged = self.parse_status().ok().zip(SoakRunSpec::salvage(self.upgraded_spec().0));
+            let (status, spec) = salvaged.ok_or(error)?;
+            Ok(SoakRun { metadata: self.metadata.clone(), spec, status })
+        })
+    }
+
+    /// Returns the first field of the spec that doesn't parse.
+    pub fn spec_error(&self) -> Option<PlanError> {
+        PlanError::parse_spec::<SoakRunSpec>(self.upgraded_spec().0).err()
+    }
+
     /// Returns the names of the fields that the spec sets, see [`template::specified_fields`].
     pub fn spec_fields(&self) -> BTreeSet<String> {
         template::specified_fields(&self.upgraded_spec().0)
@@ -219,6 +237,17 @@ mod tests {
         let cached = cached("7", &json!({"phases": "none"}));
         assert_eq!(cached.metadata.name.as_deref(), Some("x"));
         assert!(cached.parse().is_err());
+    }
+
+    #[test]
+    fn run_with_invalid_duration_is_salvaged_and_names_field() {
+        let mut spec = spec();
+        (spec["cooldown"], spec["rerunToken"]) = (json!("5 minutes"), json!("2"));
+        let cached = cached("7", &spec);
+        let run = cached.parse_or_salvage().unwrap();
+        assert_eq!((run.spec.rerun_token.as_deref(), run.spec.phases.len()), (Some("2"), 0));
+        let error = cached.spec_error().unwrap().to_string();
+        assert!(error.starts_with("spec.cooldown: `5 minutes` must be a duration"), "{error}");
     }
 
     /// The parser of `serde_json` accepts only 127 levels.

@@ -4,6 +4,7 @@ mod behavior;
 mod control_plane;
 mod difference;
 mod format_1;
+mod meanings;
 mod missing_kind;
 mod unreadable_status;
 mod upgrade;

@@ -337,3 +337,18 @@ pub struct SoakRunSpec {
     /// kept. A run of a schedule is also kept if it has succeeded in a comparison with a baseline, or has the reason `NoBaseline`.
     pub ttl_after_finished: Option<Duration>,
 }
+
+impl SoakRunSpec {
+    /// Returns the readable fields of a spec that doesn't parse, or `None` if it has no service account. Only the admission policy rejects
+    /// values such as `cooldown: 5 minutes`, and a cluster can lack it.
+    ///
+    /// The result is enough to report on the run. It has neither phases nor a template, so it can't be executed.
+    pub fn salvage(spec: serde_json::Value) -> Option<Self> {
+        const ACCOUNT: &str = "serviceAccountName";
+        let serde_json::Value::Object(mut fields) = spec else { return None };
+        let account = fields.get(ACCOUNT)?.clone();
+        let parse = |spec| crate::renames::parse::<Self>(spec).ok();
+        fields.retain(|name, value| parse(serde_json::json!({ACCOUNT: account, name: value})).is_some());
+        Some(Self { phases: Vec::new(), template_ref: None, ..parse(fields.into())? })
+    }
+}

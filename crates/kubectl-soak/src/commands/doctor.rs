@@ -12,7 +12,7 @@ use k8s_openapi::api::{
     authorization::v1::SubjectAccessReview,
     core::v1::{Node, Pod, PodSpec, ResourceQuota},
 };
-use kube::{Api, ResourceExt, api::PostParams};
+use kube::{Api, ResourceExt, api::{ObjectMeta, PostParams}};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -31,7 +31,7 @@ use crate::{
     },
 };
 use soak_api::{
-    ConditionStatus, Reason, SoakRun, SoakSchedule,
+    ConditionStatus, Reason, SoakRun, SoakRunSpec, SoakSchedule,
     checkpoint::RunPhase,
     names::{GROUP, condition_type, label},
     status::condition,
@@ -110,6 +110,7 @@ pub async fn doctor(cluster: &Cluster, run: Option<&str>, format: Option<DataFor
         Err(error) => return Err(error.into()),
         Ok(runs) => {
             checks.push(("operator", check_operator(cluster, &runs).await));
+            checks.push(("policy", check_policy(cluster).await));
             checks.push(("permissions", check_permissions(cluster).await));
             checks.push(("accounts", Box::pin(check_accounts(cluster, &runs)).await));
             checks.push(("nodes", check_nodes(cluster).await));
@@ -246,6 +247,27 @@ fn waiting_cause(pod: &Pod) -> Option<String> {
     let mut containers = status.container_statuses.iter().flatten();
     let waiting = containers.find_map(|it| it.state.as_ref()?.waiting.as_ref()?.message.clone());
     waiting.or_else(|| status.conditions.iter().flatten().find(|it| it.type_ == "PodScheduled")?.message.clone())
+}
+
+/// Creates a run that only the admission policy rejects, in a server-side dry run. Tenants can't read the policy itself.
+async fn check_policy(cluster: &Cluster) -> Findings {
+    let mut run = SoakRun::new("", SoakRunSpec { service_account_name: "default".into(), ..SoakRunSpec::default() });
+    run.metadata = ObjectMeta { generate_name: Some("soak-doctor-".into()), ..ObjectMeta::default() };
+    let created = cluster.api().create(&PostParams { dry_run: true, ..PostParams::default() }, &run).await;
+    let finding = match created.map_err(ApiFailure::from) {
+        Err(ApiFailure { class: Class::Invalid, .. }) => {
+            Finding::new(State::Healthy, "The API server rejects invalid runs")
+        }
+        Err(failure) => return Err(ClusterError::Api(failure)),
+        Ok(_) => Finding {
+            state: State::Warning,
+            ..Finding::problem(
+                "The ValidatingAdmissionPolicy soakruns.soak.dev or its binding is missing, so the API server accepts invalid runs and changes of active ones",
+                "Apply all files in the directory crds, or install the chart with crds.install=true",
+            )
+        },
+    };
+    Ok(vec![finding])
 }
 
 /// Checks the permissions of the user.

@@ -10,11 +10,7 @@ use std::{
 
 use futures::{AsyncBufReadExt, AsyncReadExt, StreamExt, TryStreamExt, future, stream, stream::BoxStream};
 use k8s_openapi::api::core::v1::Pod;
-use kube::{
-    Api, ResourceExt,
-    api::LogParams,
-    runtime::{WatchStreamExt, watcher},
-};
+use kube::{Api, ResourceExt, api::LogParams};
 
 use super::{arguments::LogOptions, read_records};
 use crate::{
@@ -137,7 +133,7 @@ fn finished_sections(run: &SoakRun) -> Vec<(u32, RecordPart)> {
 
 /// Prints the logs of a run until it has finished. Short steps can end before their pod is read, so their logs come from the records.
 async fn follow(cluster: &Cluster, run: &SoakRun, options: &LogOptions) -> Result<(), CliError> {
-    let mut runs = pin!(watcher::watch_object(cluster.runs(), &options.run).default_backoff());
+    let mut runs = pin!(cluster.watch_run(&options.run));
     let mut lines = stream::SelectAll::<BoxStream<'static, (StepPod, Result<String, String>)>>::new();
     let mut sections: HashSet<_> = finished_sections(run).into_iter().collect();
     let (mut opened, mut sources, mut has_ended) = (HashSet::new(), HashMap::new(), false);

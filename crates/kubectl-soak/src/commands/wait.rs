@@ -3,7 +3,6 @@
 use std::{collections::BTreeSet, pin::pin, time::Duration};
 
 use futures::StreamExt;
-use kube::runtime::{WatchStreamExt, watcher};
 
 use crate::{
     cluster::Cluster,
@@ -45,7 +44,7 @@ pub async fn follow(
 ) -> Result<SoakRun, CliError> {
     // The watch below retries all errors, also those of a wrong name or missing permissions.
     let mut run = cluster.get_run(name).await?;
-    let mut runs = pin!(watcher::watch_object(cluster.runs(), name).default_backoff());
+    let mut runs = pin!(cluster.watch_run(name));
     loop {
         match tokio::time::timeout(REFRESH_INTERVAL, runs.next()).await {
             Ok(Some(Ok(Some(changed)))) => run = changed,

@@ -5,11 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::manifest::Manifest;
-use soak_api::{
-    SoakRunSpec,
-    renames::{self, Upgradable},
-    spec::soaktemplate::SoakTemplateSpec,
-};
+use soak_api::{SoakRunSpec, renames::Upgradable, spec::soaktemplate::SoakTemplateSpec};
 use soak_plan::{Plan, PlanError, run::template};
 
 /// Templates by name.
@@ -25,10 +21,7 @@ pub fn templates(manifests: &[Manifest]) -> Templates {
 }
 
 pub fn parse<T: Upgradable>(spec: &Value) -> Result<T, PlanError> {
-    renames::parse(spec.clone()).map_err(|error| {
-        let path = if error.path().iter().len() == 0 { "spec".to_owned() } else { format!("spec.{}", error.path()) };
-        PlanError::new(path, error.inner().to_string())
-    })
+    PlanError::parse_spec(spec.clone())
 }
 
 /// Parses the spec of a run. Returns `None` without its template, because some of its fields are unknown.

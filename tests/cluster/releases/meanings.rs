@@ -1,0 +1,58 @@
+//! Input that earlier releases accepted keeps its meaning.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::control_plane::{ControlPlane, Process, stdout};
+use crate::support::{phase, wait_for};
+use soak_api::checkpoint::RunPhase;
+use soak_fixtures::release::Release;
+
+async fn start() -> (ControlPlane, Process) {
+    let release = Release::named("a15f681");
+    let cluster = ControlPlane::start(&release, &release.objects()[..1]).await;
+    let operator = Process(cluster.operator("127.0.0.1:0").spawn().unwrap());
+    (cluster, operator)
+}
+
+fn spec(step: &Value) -> Value {
+    json!({"serviceAccountName": "soak", "cycles": 1, "phases": [{"name": "work", "steps": [step]}]})
+}
+
+fn pause() -> Value {
+    json!({"name": "pause", "sleep": {"duration": "1ms"}})
+}
+
+fn object(kind: &str, name: &str, spec: &Value) -> Value {
+    json!({"apiVersion": "soak.dev/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec})
+}
+
+/// Writes a file, and returns its path.
+fn write(cluster: &ControlPlane, name: &str, content: &str) -> String {
+    let path = cluster.directory.join(name);
+    fs::write(&path, content).unwrap();
+    path.display().to_string()
+}
+
+#[tokio::test]
+async fn invalid_duration_without_admission_policy_fails_run() {
+    let (cluster, _operator) = start().await;
+    let doctor = || String::from_utf8(cluster.plugin(&["doctor"]).stdout).unwrap();
+    assert!(doctor().contains("The API server rejects invalid runs"), "{}", doctor());
+    cluster.kubectl(&["delete", "validatingadmissionpolicybinding", "soakruns.soak.dev"]);
+    let is_named = || doctor().contains("ValidatingAdmissionPolicy soakruns.soak.dev or its binding is missing");
+    wait_for("the warning of the doctor", || async { is_named().then_some(()) }).await;
+
+    let mut spec = spec(&pause());
+    spec["cooldown"] = "5 minutes".into();
+    cluster.namespace.apply(object("SoakRun", "slow", &spec)).await;
+    let output = cluster.plugin(&["wait", "slow", "--timeout=5m"]);
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(4), "{text}");
+    assert!(text.contains("InvalidSpec") && text.contains("spec.cooldown: `5 minutes` must be a duration"), "{text}");
+    assert!(is_named() && doctor().contains("spec.cooldown"), "{}", doctor());
+
+    cluster.kubectl(&["patch", "soakrun", "slow", "--type=merge", r#"--patch={"spec": {"cooldown": "5m", "rerunToken": "2"}}"#]);
+    stdout(cluster.plugin(&["wait", "slow", "--timeout=5m"]));
+}
