@@ -56,3 +56,17 @@ async fn invalid_duration_without_admission_policy_fails_run() {
     cluster.kubectl(&["patch", "soakrun", "slow", "--type=merge", r#"--patch={"spec": {"cooldown": "5m", "rerunToken": "2"}}"#]);
     stdout(cluster.plugin(&["wait", "slow", "--timeout=5m"]));
 }
+
+#[tokio::test]
+async fn run_and_schedule_with_same_name_keep_their_roles() {
+    let (cluster, _operator) = start().await;
+    let mut run = spec(&json!({"name": "count", "list": {"apiVersion": "v1", "kind": "Secret"}}));
+    run["serviceAccountName"] = "both".into();
+    let schedule = json!({"serviceAccountName": "both", "schedule": "0 22 * * *", "runTemplate": {"spec": spec(&pause())}});
+    let objects = [object("SoakRun", "shop", &run), object("SoakSchedule", "shop", &schedule)];
+    let file = write(&cluster, "shop.yaml", &format!("{}\n---\n{}", objects[0], objects[1]));
+    let roles = write(&cluster, "roles.yaml", &stdout(cluster.plugin(&["rbac", "-f", &file])));
+    cluster.kubectl(&["apply", "--filename", &roles, "--filename", &file]);
+    assert_eq!(phase(&cluster.namespace.wait_until_finished("shop").await), RunPhase::Succeeded);
+    cluster.kubectl(&["wait", "soakschedule/shop", "--for=condition=Ready", "--timeout=5m"]);
+}

@@ -54,8 +54,16 @@ pub fn accounts(object: &Value, templates: &Templates, target: &Target) -> Resul
     let namespace = metadata["namespace"].as_str().unwrap_or(&target.namespace);
     let owner =
         metadata["name"].as_str().or(metadata["generateName"].as_str()).unwrap_or_default().trim_end_matches('-');
+    // Objects of different kinds can have the same name. No name of an object has a colon.
+    let suffix = match object["kind"].as_str() {
+        Some("SoakSchedule") => ":schedule",
+        Some("SoakTemplate") => ":template",
+        Some("SoakSearch") => ":search",
+        Some("FailureInjection") => ":injection",
+        _ => "",
+    };
     let account = |name: String, requirements| {
-        let role = if name.contains(owner) { name.clone() } else { format!("{name}-{owner}") };
+        let role = if name.contains(owner) { format!("{name}{suffix}") } else { format!("{name}-{owner}{suffix}") };
         Account { namespace: namespace.to_owned(), name, role, requirements }
     };
     let for_run = |spec: &Value, path: &str| {
@@ -109,6 +117,23 @@ fn combine(mut runs: Account, mut owner: Account) -> Vec<Account> {
     }
     runs.requirements.known.append(&mut owner.requirements.known);
     vec![runs]
+}
+
+/// Joins the accounts whose roles have the same name, such as those of the runs `soak` and `oak`, so that no role replaces another.
+pub fn merge(accounts: Vec<Account>) -> Vec<Account> {
+    let mut merged: Vec<Account> = Vec::new();
+    for mut account in accounts {
+        let is_same =
+            |it: &&mut Account| it.namespace == account.namespace && it.name == account.name && it.role == account.role;
+        match merged.iter_mut().find(is_same) {
+            Some(first) => {
+                first.requirements.known.append(&mut account.requirements.known);
+                first.requirements.unknown.append(&mut account.requirements.unknown);
+            }
+            None => merged.push(account),
+        }
+    }
+    merged
 }
 
 /// Returns the requirements of a run. They hold for each of its attempts and cycles, so no name depends on those.

@@ -5,8 +5,9 @@ use crate::input::{manifest, runs};
 
 fn roles(yaml: &str) -> String {
     let manifests = manifest::parse("a.yaml", yaml).unwrap();
-    let found = accounts(&manifests[0].value, &runs::templates(&manifests), &Target::default()).unwrap();
-    render(&found, &Kinds::default())
+    let templates = runs::templates(&manifests);
+    let found = manifests.iter().flat_map(|it| accounts(&it.value, &templates, &Target::default()).unwrap());
+    render(&merge(found.collect()), &Kinds::default())
 }
 
 #[test]
@@ -84,4 +85,34 @@ spec:
             && text.contains("#   - {apiGroups: [velero.io], resources: [restores], verbs: [list]}"),
         "{text}"
     );
+}
+
+#[test]
+fn no_role_replaces_another() {
+    let run = |kind: &str| {
+        let steps = format!("[{{name: a, list: {{apiVersion: v1, kind: {kind}}}}}]");
+        format!("{{serviceAccountName: soak, cycles: 1, phases: [{{name: p, steps: {steps}}}]}}")
+    };
+    let schedule = format!("{{serviceAccountName: soak, schedule: '@daily', runTemplate: {{spec: {}}}}}", run("Pod"));
+    let objects = [
+        ("SoakRun", "shop", run("ConfigMap")),
+        ("SoakSchedule", "shop", schedule),
+        ("SoakRun", "soak", run("Pod")),
+        ("SoakRun", "oak", run("Secret")),
+    ];
+    let yaml = objects.map(|(kind, name, spec)| {
+        format!("---\n{{apiVersion: soak.dev/v1alpha1, kind: {kind}, metadata: {{name: {name}}}, spec: {spec}}}\n")
+    });
+    let printed = manifest::parse("", &roles(&yaml.concat())).unwrap();
+    let describe = |role: &Value| {
+        let resources: Value = role["rules"].as_array().unwrap().iter().map(|it| it["resources"][0].clone()).collect();
+        json!([role["metadata"]["name"], resources])
+    };
+    let found: Value = printed.iter().map(|it| &it.value).filter(|it| it["kind"] == "Role").map(describe).collect();
+    let expected = json!([
+        ["soak-shop", ["configmaps"]],
+        ["soak-shop:schedule", ["pods", "soakruns"]],
+        ["soak", ["pods", "secrets"]]
+    ]);
+    assert_eq!(found, expected);
 }

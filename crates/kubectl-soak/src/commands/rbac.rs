@@ -86,7 +86,7 @@ pub(super) fn find_accounts(
             ))
         })?);
     }
-    if accounts.is_empty() { Err(CliError::NoObjects) } else { Ok(accounts) }
+    if accounts.is_empty() { Err(CliError::NoObjects) } else { Ok(access::merge(accounts)) }
 }
 
 fn template_name(manifest: &Manifest) -> Option<&str> {
