@@ -53,7 +53,13 @@ async fn invalid_duration_without_admission_policy_fails_run() {
     assert!(text.contains("InvalidSpec") && text.contains("spec.cooldown: `5 minutes` must be a duration"), "{text}");
     assert!(is_named() && doctor().contains("spec.cooldown"), "{}", doctor());
 
-    cluster.kubectl(&["patch", "soakrun", "slow", "--type=merge", r#"--patch={"spec": {"cooldown": "5m", "rerunToken": "2"}}"#]);
+    cluster.kubectl(&[
+        "patch",
+        "soakrun",
+        "slow",
+        "--type=merge",
+        r#"--patch={"spec": {"cooldown": "5m", "rerunToken": "2"}}"#,
+    ]);
     stdout(cluster.plugin(&["wait", "slow", "--timeout=5m"]));
 }
 
@@ -62,11 +68,26 @@ async fn run_and_schedule_with_same_name_keep_their_roles() {
     let (cluster, _operator) = start().await;
     let mut run = spec(&json!({"name": "count", "list": {"apiVersion": "v1", "kind": "Secret"}}));
     run["serviceAccountName"] = "both".into();
-    let schedule = json!({"serviceAccountName": "both", "schedule": "0 22 * * *", "runTemplate": {"spec": spec(&pause())}});
+    let schedule =
+        json!({"serviceAccountName": "both", "schedule": "0 22 * * *", "runTemplate": {"spec": spec(&pause())}});
     let objects = [object("SoakRun", "shop", &run), object("SoakSchedule", "shop", &schedule)];
     let file = write(&cluster, "shop.yaml", &format!("{}\n---\n{}", objects[0], objects[1]));
     let roles = write(&cluster, "roles.yaml", &stdout(cluster.plugin(&["rbac", "-f", &file])));
     cluster.kubectl(&["apply", "--filename", &roles, "--filename", &file]);
     assert_eq!(phase(&cluster.namespace.wait_until_finished("shop").await), RunPhase::Succeeded);
     cluster.kubectl(&["wait", "soakschedule/shop", "--for=condition=Ready", "--timeout=5m"]);
+}
+
+#[tokio::test]
+async fn role_without_permissions_of_unused_fault_is_enough() {
+    let (cluster, _operator) = start().await;
+    let rules = json!([{"apiGroups": ["soak.dev"], "resources": ["failureinjections"], "verbs": ["*"]}]);
+    cluster.namespace.create_account("injector", rules).await;
+    let template = json!({"target": {"selector": {"matchLabels": {"app": "web"}}}, "podKill": {}});
+    let mut run = spec(&pause());
+    run["serviceAccountName"] = "injector".into();
+    run["injections"] = json!([{"name": "kill", "phase": "work", "probability": "0", "template": template}]);
+    cluster.namespace.create_run("calm", run).await;
+    let status = cluster.namespace.wait_until_finished("calm").await.status.unwrap();
+    assert_eq!(status.phase, RunPhase::Succeeded, "{}", status.message);
 }

@@ -3,6 +3,7 @@
 //! `cargo xtask generate` writes them.
 
 mod deprecated;
+mod permissions;
 mod reference;
 
 use serde_json::{Value, json};

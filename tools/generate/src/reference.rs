@@ -5,11 +5,13 @@ use std::fmt::Write;
 use clap::{Arg, Command, CommandFactory};
 use regex::Regex;
 use serde_json::Value;
+use strum::VariantArray;
 
+use crate::permissions;
 use soak_api::{
     Reason,
     names::{condition_type, event},
-    spec::{fault::Fault, step::Action},
+    spec::{fault::FaultType, step::StepType},
 };
 use soak_operator::{process::Options, telemetry::Metrics};
 
@@ -21,6 +23,7 @@ pub struct Page {
 
 impl Page {
     pub fn new(name: &'static str, title: &str, introduction: &str) -> Self {
+        let introduction = one_sentence_per_line(introduction);
         let text =
             format!("<!-- Generated from the code by `cargo xtask generate`. -->\n\n# {title}\n\n{introduction}\n");
         Self { name, text }
@@ -29,7 +32,7 @@ impl Page {
     pub fn section(mut self, title: &str, introduction: &str) -> Self {
         let _ = write!(self.text, "\n## {title}\n");
         if !introduction.is_empty() {
-            let _ = write!(self.text, "\n{introduction}\n");
+            let _ = write!(self.text, "\n{}\n", one_sentence_per_line(introduction));
         }
         self
     }
@@ -43,6 +46,10 @@ impl Page {
     }
 }
 
+fn one_sentence_per_line(text: &str) -> String {
+    text.replace(". ", ".\n")
+}
+
 /// Returns all pages.
 pub fn pages(crds: &[Value]) -> [Page; 5] {
     [kinds(crds), reasons(), metrics(), kubectl_soak(), operator()]
@@ -54,23 +61,24 @@ fn kinds(crds: &[Value]) -> Page {
         &crd.expect("the kind has a CRD")["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]
     };
     let step = &spec("SoakRun")["phases"]["items"]["properties"]["steps"]["items"]["properties"];
-    let rows = |kinds: &[(&str, &str)], fields: &Value, link: &str| {
-        let row = |(kind, permissions): &(&str, &str)| {
-            let description = fields[kind]["description"].as_str().unwrap_or_default();
-            [format!("[`{kind}`]({link}{})", kind.to_lowercase()), description.to_owned(), (*permissions).to_owned()]
-        };
-        kinds.iter().map(row).collect::<Vec<_>>()
+    let row = |kind: &str, fields: &Value, link: &str, permissions: String| {
+        let description = fields[kind]["description"].as_str().unwrap_or_default();
+        [format!("[`{kind}`]({link}{})", kind.to_lowercase()), description.to_owned(), permissions]
+    };
+    let step_row = |kind: &StepType| row(kind.into(), step, "soakrun.md#specphasessteps", permissions::of_step(*kind));
+    let fault_row = |kind: &FaultType| {
+        row(kind.into(), spec("FailureInjection"), "failureinjection.md#spec", permissions::of_fault(*kind))
     };
     let introduction = "A step or fault acts with the permissions of the service account in `serviceAccountName`. If it acts on another \
         cluster, the user of the kubeconfig needs the permissions. `list` and `watch` must apply to all objects of the kind in the namespace.";
     Page::new("steps-and-faults.md", "Kinds of steps and faults", introduction)
         .section("Steps", "[Step behavior](step-behavior.md) describes what all steps have in common. Entries in \
              `injections` need the same permissions as `inject` steps.")
-        .table(["Step", "Description", "Permissions"], rows(Action::PERMISSIONS, step, "soakrun.md#specphasessteps"))
+        .table(["Step", "Description", "Permissions"], StepType::VARIANTS.iter().map(step_row))
         .section("Faults", "[Fault behavior](fault-behavior.md) describes how targets are selected, and what faults need besides permissions.")
         .table(
             ["Fault", "Description", "Permissions"],
-            rows(Fault::PERMISSIONS, spec("FailureInjection"), "failureinjection.md#spec"),
+            FaultType::VARIANTS.iter().map(fault_row),
         )
 }
 

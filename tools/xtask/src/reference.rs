@@ -122,7 +122,7 @@ fn described_path(path: &str) -> String {
 pub fn chart(text: &str) -> Result<String> {
     let defaults: Value = serde_yaml_ng::from_str(text)?;
     let mut page = "<!-- Generated from charts/soak-operator/values.yaml by `cargo xtask generate`. -->\n\n# Chart values\n\n\
-        Set these values with `helm install -f values.yaml`. [Install the operator](../how-to/install.md) describes the necessary ones.\n\n\
+        Set these values with `helm install -f values.yaml`.\n[Install the operator](../how-to/install.md) describes the necessary ones.\n\n\
         | Value | Default | Description |\n| --- | --- | --- |\n"
         .to_owned();
     let (mut path, mut comment): (Vec<(usize, &str)>, String) = Default::default();

@@ -34,7 +34,10 @@ use soak_net::cluster::{
     kinds::uid,
     object::ObjectClient,
 };
-use soak_plan::protocol::injection::{EntryObservation, TargetSearch};
+use soak_plan::{
+    permissions::{self, Check},
+    protocol::injection::{EntryObservation, TargetSearch},
+};
 
 pub use context::{FaultContext, FaultSettings, InjectionIdentity, InjectionLimits, MAX_DECISION_AGE};
 pub use recovery::{RecoveryWatch, check_effect, check_recovery};
@@ -281,6 +284,22 @@ pub(crate) async fn revert_failure(
 fn retry_revert(ctx: &FaultContext<'_>, failure: &ApiFailure) -> EntryObservation {
     ctx.has_failed_request.fetch_or(failure.class != Class::Conflict, Ordering::Relaxed);
     EntryObservation::Retrying { message: failure.message.clone() }
+}
+
+/// Returns the permissions that a check asks for, given a target or its owner.
+fn permissions_for(
+    ctx: &FaultContext<'_>,
+    check: Check,
+    object: &ObjectClient,
+) -> Result<Vec<Permission>, InjectionError> {
+    let plan = ctx.plan.ok_or_else(|| InjectionError::permanent(Reason::InvalidSpec, "the spec is invalid"))?;
+    Ok(permissions::for_check(check, &plan.fault, &object.kind.resource.kind, &as_permission(object)))
+}
+
+/// Returns the resource, the namespace and the name of an object, without a verb.
+fn as_permission(object: &ObjectClient) -> Permission {
+    let (resource, namespace) = (&object.kind.resource, object.kind.effective_namespace(&object.namespace));
+    Permission::new("", &resource.group, &resource.plural, namespace).with_name(&object.name)
 }
 
 /// Checks that the injection's service account has the given permissions. `purpose` is appended to the error message.

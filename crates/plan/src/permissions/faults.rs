@@ -1,12 +1,18 @@
-//! Permissions of each kind of fault. The spec of an injection is JSON here, because any field of a template can be an expression.
+//! Applies the rules of a fault to its spec. The spec is JSON here, because any field of a template can be an expression.
 
-use serde_json::Value;
+use serde_json::{Value, json};
+use strum::VariantArray;
 
 use super::{
-    Necessity,
+    kinds::{self, READ_ZONES, WATCH_HEALTH},
     requirement::{Collector, Objects},
+    rule::{Check, When},
 };
-use soak_api::spec::fault::Fault;
+use soak_api::{
+    each_fault,
+    permission::Permission,
+    spec::fault::{Fault, FaultType},
+};
 
 /// Adds the requirements of the spec of an injection.
 pub(super) fn add(collector: &mut Collector<'_>, spec: &Value) {
@@ -15,79 +21,52 @@ pub(super) fn add(collector: &mut Collector<'_>, spec: &Value) {
         add_fault(collector, alternative, alternative.get("target").unwrap_or(&spec["target"]));
     }
     for reference in ["effect", "recovery"].into_iter().filter_map(|field| spec[field].get("objectRef")) {
-        collector.add(&["list", "watch"], &Objects::referenced(reference).without_name());
+        WATCH_HEALTH.require(collector, &Objects::referenced(reference));
     }
 }
 
 fn add_fault(collector: &mut Collector<'_>, parent: &Value, target: &Value) {
-    let Some((kind, fault)) = Fault::KINDS.iter().find_map(|kind| Some((*kind, parent.get(*kind)?))) else { return };
-    let objects = Objects::referenced(target);
-    let pods = Objects { name: target["name"].clone(), ..Objects::pods(&target["namespace"]) };
-    if target["groupBy"] == "Zone" {
-        collector.add_as(Necessity::Expected, &["get"], &Objects::of("v1", "Node"));
-    }
-    match kind {
-        "podKill" if fault["evict"] == true => {
-            add_targets(collector, &[], &pods);
-            collector.add_as(necessity_for(&pods), &["create"], &pods.subresource("eviction"));
+    let found = FaultType::VARIANTS.iter().find_map(|kind| Some((*kind, parent.get(<&str>::from(kind))?)));
+    let Some((kind, fault)) = found else { return };
+    let subject = match kind.target_kind() {
+        Some((api_version, kind)) => Objects {
+            name: target["name"].clone(),
+            ..Objects::of(api_version, kind).in_namespace(&target["namespace"])
+        },
+        None if kind == FaultType::Resource => Objects::in_manifest(&fault["manifest"]),
+        None => Objects::referenced(target),
+    };
+    for rule in [&READ_ZONES].into_iter().chain(kinds::of_fault(kind)) {
+        if applies(rule.when, fault, target) {
+            rule.require(collector, &subject);
         }
-        "podKill" => add_targets(collector, &["delete"], &pods),
-        "delete" => {
-            add_targets(collector, &["delete"], &objects);
-            if fault["restore"] == true {
-                collector.add(&["create"], &objects);
-                collector.add_as(
-                    Necessity::Optional("restored objects lose their field managers"),
-                    &["patch"],
-                    &objects,
-                );
-            }
-        }
-        "scale" => add_targets(collector, &["patch"], &objects),
-        "patch" => {
-            add_targets(collector, &["patch"], &objects);
-            if target["kind"] == "StatefulSet" && fault["patch"].to_string().contains("template") {
-                collector.add_as(Necessity::Expected, &["list", "delete"], &pods.without_name());
-            }
-        }
-        "network" if fault["mode"] == "NetworkPolicy" => {
-            add_targets(collector, &["list"], &pods);
-            let policies = Objects::of("networking.k8s.io/v1", "NetworkPolicy").in_namespace(&target["namespace"]);
-            collector.add(&["create", "get", "list", "delete"], &policies);
-            let canary = Necessity::Optional("the effect of the policy is not verified");
-            collector.add_as(canary, &["create", "get", "delete"], &pods.without_name());
-        }
-        "process" | "network" | "dns" => {
-            add_targets(collector, if fault["peerSelector"].is_null() { &[] } else { &["list"] }, &pods);
-            collector.add_as(necessity_for(&pods), &["create"], &pods.subresource("exec"));
-        }
-        "stress" => {
-            add_targets(collector, &[], &pods);
-            collector.add(&["create", "get", "delete"], &pods.without_name());
-        }
-        "node" => {
-            add_targets(collector, &["patch"], &Objects { name: target["name"].clone(), ..Objects::of("v1", "Node") });
-            if fault["drain"] == true {
-                let all = Objects { in_all_namespaces: true, ..Objects::of("v1", "Pod") };
-                collector.add(&["list"], &all);
-                collector.add_as(Necessity::Expected, &["get"], &all);
-                collector.add_as(Necessity::Expected, &["create"], &all.subresource("eviction"));
-            }
-        }
-        "resource" => collector.add(&["create", "get", "delete"], &Objects::in_manifest(&fault["manifest"])),
-        _ => {}
     }
 }
 
-/// Adds the verbs with which a fault finds its targets, and those with which it affects them.
-fn add_targets(collector: &mut Collector<'_>, verbs: &[&'static str], targets: &Objects) {
-    if targets.name.is_null() {
-        collector.add(&["list"], targets);
-    }
-    collector.add_as(necessity_for(targets), &[&["get"], verbs].concat(), targets);
+/// Returns the permissions that a check of an injection asks for. `object` is a target or an owner of the kind `kind`, see
+/// [`Rule::permissions`](super::Rule::permissions).
+pub fn for_check(check: Check, fault: &Fault, kind: &str, object: &Permission) -> Vec<Permission> {
+    let fields = each_fault!(fault, it => json!(it));
+    let target = json!({"kind": kind, "name": object.name});
+    let rules = kinds::of_fault(fault.type_()).iter();
+    let asked = rules.filter(|rule| rule.check == Some(check) && applies(rule.when, &fields, &target));
+    asked.flat_map(|rule| rule.permissions(object)).collect()
 }
 
-/// Returns how certain it is that a fault needs a permission for all of its possible targets.
-const fn necessity_for(targets: &Objects) -> Necessity {
-    if matches!(targets.name, Value::Null) { Necessity::Expected } else { Necessity::Required }
+fn applies(when: When, fault: &Value, target: &Value) -> bool {
+    let uses_policy = fault["mode"] == "NetworkPolicy";
+    match when {
+        When::Always => true,
+        When::Selects => target["name"].is_null(),
+        When::GroupsByZone => target["groupBy"] == "Zone",
+        When::Deletes => fault["evict"] != true,
+        When::Evicts => fault["evict"] == true,
+        When::Restores => fault["restore"] == true,
+        When::RollsStatefulSet => target["kind"] == "StatefulSet" && fault["patch"].to_string().contains("template"),
+        When::ListsPeers => uses_policy || !fault["peerSelector"].is_null(),
+        When::UsesHelper => !uses_policy,
+        When::UsesPolicy => uses_policy,
+        When::Drains => fault["drain"] == true,
+        When::OnOtherCluster | When::Waits | When::DeletesLater | When::HasService => false,
+    }
 }

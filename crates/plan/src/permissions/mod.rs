@@ -3,7 +3,9 @@
 //! This folder may use the plans of runs and monitors. It names kinds, and leaves it to the caller to find their resources.
 
 mod faults;
+pub mod kinds;
 mod requirement;
+mod rule;
 mod secrets;
 mod steps;
 #[cfg(test)]
@@ -15,8 +17,10 @@ use crate::{
     Plan,
     monitor::{MonitorPlan, Source},
 };
+pub use faults::for_check;
 use requirement::{Collector, Objects};
 pub use requirement::{Necessity, Requirement, Requirements};
+pub use rule::{Check, On, Resource, Rule, When};
 pub use secrets::{referenced_secrets, secret_names};
 use soak_api::{
     FailureInjectionSpec, SoakRunSpec,
@@ -33,13 +37,21 @@ use soak_expr::Scope;
 pub fn for_run(spec: &SoakRunSpec, plan: &Plan, scope: &Scope) -> Requirements {
     let mut found = Requirements::default();
     let phases = [SectionKind::Setup, SectionKind::Cycle, SectionKind::Cleanup].map(|section| plan.section(section));
-    for step in phases.into_iter().flatten().flat_map(|phase| &phase.steps).chain(&plan.run_loads) {
-        steps::add(&mut found, step, plan, &step.scope(scope));
+    for phase in phases.into_iter().flatten() {
+        for step in &phase.steps {
+            steps::add(&mut found, step, phase.when.is_none(), plan, &step.scope(scope));
+        }
     }
+    plan.run_loads.iter().for_each(|load| steps::add(&mut found, load, true, plan, scope));
     for (index, monitor) in plan.monitors.iter().enumerate() {
         for cluster in plan.clusters.possible_clusters_or_default(monitor.cluster.as_deref()) {
             let field = format!("spec.monitors[{index}].{}", monitor.source.kind());
             add_monitor(&mut found.collector(&field, &cluster, scope), monitor);
+        }
+        match &monitor.source {
+            Source::Http(it) => secrets::add_connection(&mut found, "http", it.connection(), scope),
+            Source::Promql(it) => secrets::add_connection(&mut found, "promql", it.connection(), scope),
+            Source::Resource(_) | Source::PodHealth(_) | Source::PodUsage(_) | Source::PodLogs(_) => {}
         }
     }
     for (field, pods) in &plan.evidence {
@@ -76,7 +88,7 @@ pub fn for_injection(spec: &FailureInjectionSpec) -> Requirements {
         }
         None => faults::add(&mut found.collector("spec", "", &scope), &json!(spec)),
     }
-    secrets::add_requests(&mut found, &json!(spec), &scope);
+    secrets::add_probes(&mut found, &json!(spec), &scope);
     found
 }
 

@@ -8,7 +8,7 @@ use soak_expr::{Scope, render_json};
 /// API version and kind of the resource usage of pods.
 const POD_METRICS: (&str, &str) = ("metrics.k8s.io/v1beta1", "PodMetrics");
 /// Verbs that a role can't grant for single objects.
-const VERBS_WITHOUT_NAME: [&str; 3] = ["create", "list", "watch"];
+pub(super) const VERBS_WITHOUT_NAME: [&str; 3] = ["create", "list", "watch"];
 
 /// Consequence of a missing permission.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,11 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Necessity, Requirements, requirement::Objects};
 use crate::run::resolve_parameters;
-use soak_api::SoakRunSpec;
+use soak_api::{
+    SoakRunSpec,
+    spec::connection::{Auth, Connection, RequestHeader, Tls},
+};
 use soak_expr::{Scope, render_text};
 
 /// Maximum number of Secrets whose values are redacted.
@@ -24,7 +28,6 @@ pub(super) fn add(found: &mut Requirements, spec: &SoakRunSpec, scope: &Scope) {
         // The run reports a failed connection with a more precise reason.
         found.collector(field, "", scope).add_as(Necessity::Expected, &["get"], &Objects::secret(name));
     }
-    add_requests(found, &json!(spec), scope);
     let necessity = Necessity::Optional(
         "the values of the Secret are not redacted in records, and logs stay out of the status, events and notifications",
     );
@@ -33,30 +36,40 @@ pub(super) fn add(found: &mut Requirements, spec: &SoakRunSpec, scope: &Scope) {
     }
 }
 
-/// Adds the Secrets and ConfigMaps that the operator reads for the requests of steps, probes and monitors. Loads use their pods instead.
-pub(super) fn add_requests(found: &mut Requirements, value: &Value, scope: &Scope) {
-    for (field, inner) in value.as_object().into_iter().flatten() {
-        if matches!(field.as_str(), "http" | "promql" | "probe") && inner.get("requests").is_none() {
-            let (auth, tls) = (&inner["auth"], &inner["tls"]);
-            let headers = inner["headers"].as_array().into_iter().flatten().map(|header| &header["valueFrom"]);
-            let sources = headers.chain([&auth["bearerToken"], &tls["caBundleFrom"]]);
-            let objects = sources.flat_map(|it| {
-                [("Secret", &it["secretKeyRef"]["name"]), ("ConfigMap", &it["configMapKeyRef"]["name"])]
-            });
-            let secrets = [&auth["basic"], &tls["clientCertificate"]].map(|it| ("Secret", &it["secretName"]));
-            for (kind, name) in objects.chain(secrets).filter(|(_, name)| name.is_string()) {
-                let objects = Objects { name: name.clone(), ..Objects::of("v1", kind) };
-                found.collector(&format!("a request of {field}"), "", scope).add_as(
-                    Necessity::Expected,
-                    &["get"],
-                    &objects,
-                );
-            }
-        } else if !matches!(field.as_str(), "manifest" | "pod" | "job" | "patch") {
-            add_requests(found, inner, scope);
+/// Adds the Secrets and ConfigMaps that the operator reads for a request of a step, probe or monitor. Loads use their pods instead.
+pub(super) fn add_connection(found: &mut Requirements, field: &str, connection: Connection<'_>, scope: &Scope) {
+    let Connection { headers, auth, tls, ca_bundle: _ } = connection;
+    let mut collector = found.collector(&format!("a request of {field}"), "", scope);
+    collector.necessity = Necessity::Expected;
+    let of_headers = headers.iter().filter_map(|header| header.value_from.as_ref());
+    let token = auth.and_then(|auth| auth.bearer_token.as_ref());
+    let authorities = tls.and_then(|tls| tls.ca_bundle_from.as_ref());
+    for source in of_headers.chain(token).chain(authorities) {
+        if let Some(key) = &source.secret_key_ref {
+            collector.add(&["get"], &Objects::secret(&key.name));
+        }
+        if let Some(key) = &source.config_map_key_ref {
+            collector.add(&["get"], &Objects { name: key.name.clone().into(), ..Objects::of("v1", "ConfigMap") });
         }
     }
-    value.as_array().into_iter().flatten().for_each(|item| add_requests(found, item, scope));
+    let login = auth.and_then(|auth| auth.basic.as_ref());
+    let certificate = tls.and_then(|tls| tls.client_certificate.as_ref());
+    for secret in login.into_iter().chain(certificate) {
+        collector.add(&["get"], &Objects::secret(&secret.secret_name));
+    }
+}
+
+/// Adds the connections of the probes in the spec of an injection. Any other field of a template can be an expression, and so can a whole probe.
+pub(super) fn add_probes(found: &mut Requirements, spec: &Value, scope: &Scope) {
+    let alternatives = spec["alternatives"].as_array().into_iter().flatten().map(|it| &it["target"]);
+    for parent in [&spec["target"], &spec["effect"], &spec["recovery"]].into_iter().chain(alternatives) {
+        let probe = &parent["probe"];
+        let headers = Vec::<RequestHeader>::deserialize(&probe["headers"]).unwrap_or_default();
+        let auth = Auth::deserialize(&probe["auth"]).ok();
+        let tls = Tls::deserialize(&probe["tls"]).ok();
+        let connection = Connection { headers: &headers, auth: auth.as_ref(), tls: tls.as_ref(), ca_bundle: None };
+        add_connection(found, "probe", connection, scope);
+    }
 }
 
 /// Returns the names of the Secrets to which a spec refers. Omits names that depend on more than the parameters.

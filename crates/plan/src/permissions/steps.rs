@@ -1,20 +1,19 @@
-//! Permissions of each kind of step.
+//! Applies the rules of a step to its fields.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
-    Necessity, Requirements, faults, own_kind,
+    Necessity, Requirements, faults, kinds,
     requirement::{Collector, Objects},
+    rule::{On, When},
+    secrets,
 };
 use crate::{Plan, run::StepPlan};
 use soak_api::spec::step::{Action, DeleteAfter, proxy_verb};
 use soak_expr::Scope;
 
-const WATCH: &[&str] = &["list", "watch"];
-const MANAGE: &[&str] = &["create", "get", "patch", "delete"];
-
-/// Adds the requirements of a step on each cluster that it can use.
-pub(super) fn add(found: &mut Requirements, step: &StepPlan, plan: &Plan, scope: &Scope) {
+/// Adds the requirements of a step on each cluster that it can use. `is_phase_certain` says whether its phase has no condition.
+pub(super) fn add(found: &mut Requirements, step: &StepPlan, is_phase_certain: bool, plan: &Plan, scope: &Scope) {
     for cluster in plan.clusters.possible_clusters_or_default(step.action.cluster()) {
         // A cluster without a kubeconfig is the operator's.
         let cluster = if plan.clusters.secret_ref(&cluster).is_some() { cluster.as_str() } else { "" };
@@ -24,63 +23,61 @@ pub(super) fn add(found: &mut Requirements, step: &StepPlan, plan: &Plan, scope:
         add_action(&mut collector, &step.action);
         if let Some(template) = step.action.injection() {
             let mut collector = found.collector(&step.field, cluster, scope);
-            collector.necessity = if step.when.is_empty() { Necessity::Required } else { Necessity::Expected };
+            let is_certain = is_phase_certain && starts_in_each_cycle(step);
+            collector.necessity = if is_certain { Necessity::Required } else { Necessity::Expected };
             faults::add(&mut collector, template);
+        }
+    }
+    if let Action::Http(request) = &step.action {
+        secrets::add_connection(found, "http", request.connection(), scope);
+    }
+    if let Some(template) = step.action.injection() {
+        secrets::add_probes(found, template, scope);
+    }
+}
+
+/// Returns whether nothing can skip a step. A run needs no permission for a fault that it never injects.
+fn starts_in_each_cycle(step: &StepPlan) -> bool {
+    step.when.is_empty() && step.timing.is_none_or(|timing| timing.probability >= 1.0 && timing.cycle_interval <= 1)
+}
+
+fn add_action(collector: &mut Collector<'_>, action: &Action) {
+    let subject = subject(action);
+    for rule in kinds::of_step(action.type_()) {
+        let applies = match (rule.when, action) {
+            (When::Always, _) => true,
+            (When::OnOtherCluster, _) => !collector.cluster.is_empty(),
+            (When::Waits, Action::Scale(step)) => step.wait,
+            (When::Waits, Action::Delete(step)) => step.wait,
+            (When::DeletesLater, Action::Apply(step)) => step.delete_after != DeleteAfter::Never,
+            (When::HasService, Action::Http(step)) => step.service.is_some(),
+            _ => false,
+        };
+        match (rule.on, action) {
+            _ if !applies => {}
+            (On::ServiceProxy, Action::Http(step)) => collector.add(&[proxy_verb(step.method.as_deref())], &subject),
+            _ => rule.require(collector, &subject),
         }
     }
 }
 
-pub(super) fn add_action(collector: &mut Collector<'_>, action: &Action) {
-    let pods = Objects::pods(&Value::Null);
+/// Returns the objects that a step names. Other steps act in the namespace of the run.
+fn subject(action: &Action) -> Objects {
     let referenced = |reference| Objects::referenced(&json!(reference));
     match action {
-        Action::Pod(_) | Action::Load(_) => {
-            collector.add(MANAGE, &pods);
-            collector.add(&["get"], &pods.subresource("log"));
-            // On its own cluster, the operator watches the pods of all runs.
-            if !collector.cluster.is_empty() {
-                collector.add(WATCH, &pods);
-            }
-        }
-        Action::Job(_) => {
-            collector.add(&[MANAGE, WATCH].concat(), &Objects::of("batch/v1", "Job"));
-            let necessity = Necessity::Optional("the records lack the exit codes and logs of failed pods");
-            collector.add_as(necessity, &["list"], &pods);
-            collector.add_as(necessity, &["get"], &pods.subresource("log"));
-        }
-        Action::Wait(step) => collector.add(WATCH, &referenced(&step.object_ref).without_name()),
-        Action::List(step) => collector.add(&["list"], &referenced(&step.reference())),
-        Action::Apply(step) => {
-            let delete = (step.delete_after != DeleteAfter::Never).then_some("delete");
-            let verbs: Vec<_> = ["create", "get", "patch"].into_iter().chain(delete).collect();
-            collector.add(&verbs, &Objects::in_manifest(&step.manifest));
-        }
-        Action::Patch(step) => {
-            collector
-                .add(&["patch"], &Objects { subresource: json!(step.subresource), ..referenced(&step.object_ref) });
-        }
-        Action::Scale(step) => {
-            collector.add(&["patch"], &referenced(&step.object_ref).subresource("scale"));
-            if step.wait {
-                collector.add(WATCH, &referenced(&step.object_ref).without_name());
-            }
-        }
-        Action::Delete(step) => {
-            collector.add(&["get", "delete"], &referenced(&step.object_ref));
-            if step.wait {
-                collector.add(WATCH, &referenced(&step.object_ref).without_name());
-            }
-        }
-        Action::Resource(step) => {
-            let objects = Objects::in_manifest(&step.manifest).without_name();
-            collector.add(&["create", "get", "delete", "list", "watch"], &objects);
-        }
-        Action::Http(step) => {
-            if let Some(service) = &step.service {
-                collector.add(&[proxy_verb(step.method.as_deref())], &Objects::service(&json!(service)));
-            }
-        }
-        Action::Inject(_) => collector.add(&[MANAGE, WATCH].concat(), &own_kind("FailureInjection")),
-        Action::Assert(_) | Action::Sleep(_) => {}
+        Action::Wait(step) => referenced(&step.object_ref),
+        Action::Scale(step) => referenced(&step.object_ref),
+        Action::Delete(step) => referenced(&step.object_ref),
+        Action::Patch(step) => Objects { subresource: json!(step.subresource), ..referenced(&step.object_ref) },
+        Action::List(step) => referenced(&step.reference()),
+        Action::Apply(step) => Objects::in_manifest(&step.manifest),
+        Action::Resource(step) => Objects::in_manifest(&step.manifest),
+        Action::Http(step) => Objects::service(&json!(step.service)),
+        Action::Pod(_)
+        | Action::Job(_)
+        | Action::Load(_)
+        | Action::Inject(_)
+        | Action::Assert(_)
+        | Action::Sleep(_) => Objects::default(),
     }
 }

@@ -1,21 +1,7 @@
-//! Permissions of the examples in the reference, and of parts of a spec that are easy to forget.
-
-use std::{collections::BTreeSet, fs};
+//! Permissions of steps and faults, and of parts of a spec that are easy to forget.
 
 use super::*;
-use soak_api::spec::{fault::Fault, step::Action};
-
-const VERBS: [&str; 6] = ["create", "delete", "get", "list", "patch", "watch"];
-
-#[expect(clippy::disallowed_methods, reason = "the test reads the examples of the reference")]
-fn example(name: &str) -> Value {
-    let path = format!("{}/../../docs/reference/examples/{name}.yaml", env!("CARGO_MANIFEST_DIR"));
-    serde_yaml_ng::from_str(&fs::read_to_string(path).unwrap()).unwrap()
-}
-
-fn named_verbs(text: &str) -> BTreeSet<&'static str> {
-    VERBS.into_iter().filter(|verb| text.contains(&format!("`{verb}`"))).collect()
-}
+use soak_api::{permission::Permission, spec::fault::FaultBody};
 
 /// Returns the requirements of a run with one step, one on each line.
 #[expect(clippy::needless_pass_by_value, reason = "tests pass literals")]
@@ -41,38 +27,71 @@ fn lines(step: Value, fields: Value) -> Vec<String> {
 }
 
 #[test]
-fn reference_names_verbs_of_each_step() {
-    for (kind, text) in Action::PERMISSIONS {
-        let steps: Vec<soak_api::Step> =
-            serde_json::from_value(example(&format!("soakrun.spec.phases.steps.{kind}"))).unwrap();
-        let (mut found, scope) = (Requirements::default(), Scope::new());
-        let cluster = if *kind == "load" { "" } else { "other" };
-        for action in steps.iter().filter_map(|step| step.body.action()).filter(|action| action.kind() == *kind) {
-            steps::add_action(&mut found.collector("", cluster, &scope), &action);
-        }
-        assert_eq!(
-            found.known.into_iter().flat_map(|it| it.verbs).collect::<BTreeSet<_>>(),
-            named_verbs(text),
-            "{kind}: {text}"
-        );
+fn fields_of_step_select_its_rules() {
+    let object = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"});
+    let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}});
+    let header = json!({"name": "A", "valueFrom": {"configMapKeyRef": {"name": "keys", "key": "a"}}});
+    let cases: [(&str, Value, &[&str]); 7] = [
+        (
+            "scale",
+            json!({"objectRef": object, "replicas": 1}),
+            &["Required patch Deployment scale a", "Required list,watch Deployment"],
+        ),
+        ("delete", json!({"objectRef": object, "wait": false}), &["Required get,delete Deployment a"]),
+        (
+            "apply",
+            json!({"manifest": manifest}),
+            &["Required create,get,patch ConfigMap a", "Required delete ConfigMap a"],
+        ),
+        ("apply", json!({"manifest": manifest, "deleteAfter": "Never"}), &["Required create,get,patch ConfigMap a"]),
+        (
+            "http",
+            json!({"service": {"name": "a", "port": 80}, "method": "POST"}),
+            &["Required create Service proxy a:80"],
+        ),
+        ("http", json!({"url": "http://a", "headers": [header]}), &["Expected get ConfigMap keys"]),
+        (
+            "load",
+            json!({"duration": "1s", "rate": 1, "http": {"headers": [header], "requests": [{"name": "a", "url": "http://a"}]}}),
+            &["Required create,get,patch,delete Pod", "Required get Pod log"],
+        ),
+    ];
+    for (kind, fields, expected) in cases {
+        assert_eq!(lines(json!({"name": "s", kind: fields}), json!({})), expected, "{kind}");
     }
 }
 
 #[test]
-fn each_fault_needs_only_verbs_that_reference_names() {
-    for (kind, text) in Fault::PERMISSIONS {
-        let (mut found, scope) = (Requirements::default(), Scope::new());
-        let target = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "selector": {}});
-        for mode in ["Netem", "NetworkPolicy"] {
-            let fault = json!({"restore": true, "drain": true, "evict": mode == "Netem", "mode": mode, "patch": {"template": {}}});
-            faults::add(&mut found.collector("", "", &scope), &json!({*kind: fault, "target": target}));
-        }
-        assert_eq!(
-            found.known.into_iter().flat_map(|it| it.verbs).collect::<BTreeSet<_>>(),
-            named_verbs(text),
-            "{kind}: {text}"
-        );
+fn injection_checks_permissions_for_its_target() {
+    let pod = Permission::new("", "", "pods", Some("n")).with_name("a");
+    let cases: [(Value, Check, &[&str]); 4] = [
+        (json!({"podKill": {}}), Check::Change, &["delete pods named a"]),
+        (json!({"podKill": {"evict": true}}), Check::Change, &["create pods/eviction named a"]),
+        (json!({"delete": {"restore": true}}), Check::Change, &["delete pods named a", "create pods"]),
+        (json!({"network": {"mode": "NetworkPolicy"}}), Check::Canary, &["create pods", "get pods", "delete pods"]),
+    ];
+    for (body, check, expected) in cases {
+        let fault = serde_json::from_value::<FaultBody>(body.clone()).unwrap().fault().unwrap();
+        let found: Vec<String> = for_check(check, &fault, "Pod", &pod).iter().map(Permission::to_string).collect();
+        assert_eq!(found, expected.iter().map(|it| format!("{it} in namespace n")).collect::<Vec<_>>(), "{body}");
     }
+}
+
+#[test]
+fn fault_that_may_never_start_does_not_block_run() {
+    let step = json!({"name": "s", "sleep": {"duration": "1s"}});
+    let template = json!({"target": {"name": "web"}, "podKill": {}});
+    for (field, value, necessity) in [
+        ("probability", json!("1"), "Required"),
+        ("probability", json!("0"), "Expected"),
+        ("cycleInterval", json!(5), "Expected"),
+    ] {
+        let injections = json!([{"name": "kill", "phase": "p", "template": template, field: value}]);
+        let found = lines(step.clone(), json!({"injections": injections}));
+        assert_eq!(found[2], format!("{necessity} delete Pod web"), "{field}: {value}");
+    }
+    let phases = json!([{"name": "p", "when": "false", "steps": [{"name": "s", "inject": {"template": template}}]}]);
+    assert_eq!(lines(step, json!({"phases": phases}))[2], "Expected delete Pod web");
 }
 
 #[test]
@@ -83,13 +102,14 @@ fn recovery_is_required_unless_condition_can_skip_fault() {
     let expected = [
         "Required create,get,patch,delete,list,watch FailureInjection",
         "Required list Pod b",
-        "Expected get,delete Pod b",
+        "Expected get Pod b",
+        "Expected delete Pod b",
         "Required list,watch Deployment b",
         "Expected get Secret hub-b",
     ];
     assert_eq!(lines(json!({"name": "s", "inject": inject}), clusters.clone()), expected);
     let conditional = lines(json!({"name": "s", "when": "cycle.number > 1", "inject": inject}), clusters);
-    assert_eq!(conditional[3], "Expected list,watch Deployment b");
+    assert_eq!(conditional[4], "Expected list,watch Deployment b");
 }
 
 #[test]

@@ -4,7 +4,8 @@ use kube::{ResourceExt, api::DynamicObject};
 use serde_json::Value;
 
 use crate::faults::{
-    FaultContext, FaultKind, InjectionError, grants_permissions, object_client, object_ref, require_permissions,
+    FaultContext, FaultKind, InjectionError, grants_permissions, object_client, object_ref, permissions_for,
+    require_permissions,
     revert::{created, deletion::delete_target, restore::MAX_OWNERS},
 };
 use soak_api::{
@@ -12,12 +13,8 @@ use soak_api::{
     spec::fault::DeleteFault,
     status::injection::{JournalEntry, ObjectRef, RevertAction},
 };
-use soak_net::cluster::{
-    access::Permission,
-    error::Class,
-    object::{ObjectClient, WriteMode},
-};
-use soak_plan::protocol::injection::EntryObservation;
+use soak_net::cluster::{error::Class, object::WriteMode};
+use soak_plan::{permissions::Check, protocol::injection::EntryObservation};
 
 /// Metadata that the API server sets, so a manifest must not contain it.
 const SERVER_FIELDS: [&str; 7] = [
@@ -30,7 +27,7 @@ const SERVER_FIELDS: [&str; 7] = [
     "deletionGracePeriodSeconds",
 ];
 
-/// Returns the journal entries of a deletion. A deletion can't be tried with a dry run, so this checks the permission instead.
+/// Returns the journal entries of a deletion or an eviction. Neither can be tried with a dry run, so this checks the permission instead.
 pub(crate) async fn entries(
     ctx: &FaultContext<'_>,
     targets: &[DynamicObject],
@@ -46,13 +43,14 @@ pub(crate) async fn entries(
             );
             return Err(InjectionError::permanent(Reason::Conflict, message));
         }
-        let verbs: &[&str] = if restore { &["delete", "create"] } else { &["delete"] };
-        let mut permissions: Vec<Permission> = verbs.iter().map(|verb| permission(&target, verb)).collect();
+        let mut permissions = permissions_for(ctx, Check::Change, &target)?;
         // The revert needs the current UIDs of the owners.
         for owner in object.owner_references().iter().take(if restore { MAX_OWNERS } else { 0 }) {
             let (api_version, kind, name) = (owner.api_version.clone(), owner.kind.clone(), owner.name.clone());
             let owner = ObjectRef { api_version, kind, namespace: target.namespace.clone(), name, uid: String::new() };
-            permissions.extend(ctx.resolve(&owner).await.ok().map(|owner| permission(&owner, "get")));
+            if let Ok(owner) = ctx.resolve(&owner).await {
+                permissions.extend(permissions_for(ctx, Check::Owner, &owner)?);
+            }
         }
         require_permissions(ctx, &target.client, &permissions, "").await?;
         if restore
@@ -67,13 +65,6 @@ pub(crate) async fn entries(
         entries.push(JournalEntry { target: object_ref(&target, object), revert, ..JournalEntry::default() });
     }
     Ok(entries)
-}
-
-fn permission(target: &ObjectClient, verb: &str) -> Permission {
-    let resource = &target.kind.resource;
-    let permission =
-        Permission::new(verb, &resource.group, &resource.plural, target.kind.effective_namespace(&target.namespace));
-    if verb == "create" { permission } else { permission.with_name(&target.name) }
 }
 
 /// Labels with the UID of a Job, which the API server adds to the selector and the pods of the Job. It rejects the UID of another Job.

@@ -3,14 +3,8 @@
 use kube::api::DynamicObject;
 
 use super::delete;
-use crate::faults::{
-    FaultContext, FaultKind, InjectionError, object_client, object_ref, require_permissions, revert::deletion,
-};
-use soak_api::{
-    spec::fault::PodKillFault,
-    status::injection::{JournalEntry, RevertAction},
-};
-use soak_net::cluster::access::Permission;
+use crate::faults::{FaultContext, FaultKind, InjectionError, revert::deletion};
+use soak_api::{spec::fault::PodKillFault, status::injection::JournalEntry};
 use soak_plan::protocol::injection::EntryObservation;
 
 impl FaultKind for PodKillFault {
@@ -19,27 +13,7 @@ impl FaultKind for PodKillFault {
         ctx: &FaultContext<'_>,
         targets: &[DynamicObject],
     ) -> Result<Vec<JournalEntry>, InjectionError> {
-        if !self.evict {
-            return delete::entries(ctx, targets, false).await;
-        }
-        let mut entries = Vec::new();
-        for pod in targets {
-            let target = object_client(ctx, pod).await?;
-            let permission = Permission::new("create", "", "pods", Some(&target.namespace)).with_name(&target.name);
-            require_permissions(
-                ctx,
-                &target.client,
-                &[Permission { subresource: "eviction".into(), ..permission }],
-                "",
-            )
-            .await?;
-            entries.push(JournalEntry {
-                target: object_ref(&target, pod),
-                revert: RevertAction::Nothing,
-                ..JournalEntry::default()
-            });
-        }
-        Ok(entries)
+        delete::entries(ctx, targets, false).await
     }
 
     async fn inject_once(&self, ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {

@@ -11,7 +11,7 @@ use chrono::{DateTime, Utc};
 use kube::api::ListParams;
 use serde_json::Value;
 
-use super::{FaultContext, InjectionError, require_permissions};
+use super::{FaultContext, InjectionError, as_permission, require_permissions};
 use crate::{faults::revert::rollback::is_unobserved, monitors::empty_response};
 use probe::Absence;
 use shutdown::check_shutdowns;
@@ -23,13 +23,13 @@ use soak_api::{
 use soak_expr::Scope;
 use soak_limits::{clock, memory};
 use soak_net::cluster::{
-    access::Permission,
     error::{ApiFailure, Class},
     object::ObjectClient,
     watches::{Lease, Lookup},
 };
 use soak_plan::{
     injection::SystemState,
+    permissions::kinds::WATCH_HEALTH,
     protocol::{injection::RecoveryState, observations::CATCH_UP_TIME},
 };
 
@@ -122,9 +122,7 @@ async fn check_access(ctx: &FaultContext<'_>, state: Option<&SystemState>, field
     let Some((resource, _)) = state.and_then(|state| state.object_condition.as_ref()) else { return Ok(()) };
     // The fault can create the kind.
     let Ok(target) = resolve(ctx, resource).await else { return Ok(()) };
-    let kind = &target.kind.resource;
-    let namespace = target.kind.effective_namespace(&target.namespace);
-    let permissions = ["list", "watch"].map(|verb| Permission::new(verb, &kind.group, &kind.plural, namespace));
+    let permissions = WATCH_HEALTH.permissions(&as_permission(&target));
     require_permissions(ctx, &target.client, &permissions, &format!(" for {field}")).await
 }
 

@@ -10,7 +10,10 @@ use serde_json::{Value, json};
 use super::created;
 use crate::{
     declared_containers,
-    faults::{FaultContext, InjectionError, injected, object_client, object_ref, restricted_pod, selection::addresses},
+    faults::{
+        FaultContext, InjectionError, injected, object_client, object_ref, permissions_for, restricted_pod,
+        selection::addresses,
+    },
 };
 use soak_api::{
     Reason,
@@ -19,8 +22,8 @@ use soak_api::{
 };
 use soak_helper::{ExitStatus, PROGRAM};
 use soak_limits::clock;
-use soak_net::cluster::access::{Permission, missing_permissions};
-use soak_plan::protocol::injection::EntryObservation;
+use soak_net::cluster::access::missing_permissions;
+use soak_plan::{permissions::Check, protocol::injection::EntryObservation};
 
 /// Time that is reserved to inject the fault itself. The operator stops waiting for a canary when only this much is left.
 const RESERVE: TimeDelta = TimeDelta::seconds(15);
@@ -50,8 +53,7 @@ pub(super) async fn plan(ctx: &FaultContext<'_>, targets: &[DynamicObject]) -> R
         return unavailable("the journal has no room for a canary pod; select fewer targets");
     }
     let target = object_client(ctx, pod).await?;
-    let permissions =
-        ["create", "get", "delete"].map(|verb| Permission::new(verb, "", "pods", Some(&target.namespace)));
+    let permissions = permissions_for(ctx, Check::Canary, &target)?;
     if let Some(missing) = missing_permissions(&target.client, &permissions).await?.first() {
         let account = ctx.injection.account();
         return unavailable(&format!("service account {account} cannot {missing}, which a canary pod requires"));

@@ -11,8 +11,8 @@ use serde_json::json;
 
 use super::helper_pod::{self, HelperExit, HelperPodSpec, HelperPodState, evaluate_pod, exited_at};
 use crate::faults::{
-    FaultContext, InjectionError, InjectionLimits, TOO_SLOW, injection_failure, object_client, object_ref,
-    require_permissions, revert::created, reverted_if_injected,
+    FaultContext, InjectionError, InjectionLimits, TOO_SLOW, as_permission, injection_failure, object_client,
+    object_ref, require_permissions, revert::created, reverted_if_injected,
 };
 use soak_api::{
     Reason,
@@ -20,13 +20,12 @@ use soak_api::{
 };
 use soak_limits::clock;
 use soak_net::cluster::{
-    access::Permission,
     client::Account,
     error::{ApiFailure, Class},
     kinds::{group_version_kind, uid},
     object::{ObjectClient, PatchKind, WriteMode},
 };
-use soak_plan::protocol::injection::EntryObservation;
+use soak_plan::{permissions::kinds::EXEC, protocol::injection::EntryObservation};
 
 /// Time after the creation of a helper pod in which the helper can inject the fault.
 const START_TIMEOUT: TimeDelta = TimeDelta::seconds(45);
@@ -149,9 +148,8 @@ fn to_pod(object: &DynamicObject) -> Result<Pod, String> {
 
 /// Checks that the service account may execute commands in a pod, because a helper can do as much to the pod.
 async fn check_exec_permission(ctx: &FaultContext<'_>, target: &ObjectClient) -> Result<(), InjectionError> {
-    let permission =
-        Permission::new("create", "", "pods", Some(&target.namespace)).with_subresource("exec").with_name(&target.name);
-    require_permissions(ctx, &target.client, &[permission], ", which this fault requires").await
+    let permissions = EXEC.permissions(&as_permission(target));
+    require_permissions(ctx, &target.client, &permissions, ", which this fault requires").await
 }
 
 /// Returns the ID of the first running container for which `matches` returns true for its name and ID.

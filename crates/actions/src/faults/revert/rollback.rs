@@ -10,19 +10,21 @@ use kube::{Api, ResourceExt, api::ListParams};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::faults::{FaultContext, InjectionError, require_permissions};
+use crate::faults::{FaultContext, InjectionError, permissions_for, require_permissions};
 use soak_api::{
     spec::selector,
     status::injection::{FieldChange, JournalEntry, ObjectRef},
 };
 use soak_expr::blocking::run_blocking;
 use soak_net::cluster::{
-    access::Permission,
     error::{ApiFailure, Class},
     object::ObjectClient,
     pages::Pages,
 };
-use soak_plan::patch::fields::{contains_original, revert_operations};
+use soak_plan::{
+    patch::fields::{contains_original, revert_operations},
+    permissions::Check,
+};
 
 /// Maximum number of pods that the operator reads for one workload.
 pub(crate) const MAX_PODS: usize = 1_000;
@@ -44,7 +46,7 @@ pub(crate) fn starts_rollout(fields: &[FieldChange], object: &Value) -> bool {
 
 /// Checks that the revert will be able to replace pods.
 pub(crate) async fn check_permissions(ctx: &FaultContext<'_>, set: &ObjectClient) -> Result<(), InjectionError> {
-    let permissions = ["list", "delete"].map(|verb| Permission::new(verb, "", "pods", Some(&set.namespace)));
+    let permissions = permissions_for(ctx, Check::Rollback, set)?;
     require_permissions(ctx, &set.client, &permissions, " for the revert of a StatefulSet").await
 }
 

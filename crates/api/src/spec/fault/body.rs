@@ -39,24 +39,33 @@ macro_rules! declare {
             )+
         }
 
-        impl Fault {
-            /// Name and permissions of each kind.
-            pub const PERMISSIONS: &[(&str, &str)] = &[$(($name, $type::PERMISSIONS)),+];
+        /// Kind of a fault, without its fields.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::VariantArray, strum::IntoStaticStr)]
+        pub enum FaultType {
+            $(
+                $(#[$doc])*
+                #[strum(serialize = $name)]
+                $variant,
+            )+
+        }
 
+        impl FaultType {
+            /// Returns the API version and kind of the objects that the fault affects. `None` if it can affect any kind.
+            pub const fn target_kind(self) -> Option<(&'static str, &'static str)> {
+                match self {
+                    $(Self::$variant => <$type as FaultSpec>::TARGET_KIND,)+
+                }
+            }
+        }
+
+        impl Fault {
             /// Names of all kinds in a manifest.
             pub const KINDS: &[&str] = &[$($name),+];
 
-            /// Returns the name of the kind in a manifest.
-            pub const fn kind(&self) -> &'static str {
+            /// Returns the kind of the fault.
+            pub const fn type_(&self) -> FaultType {
                 match self {
-                    $(Self::$variant(_) => $name,)+
-                }
-            }
-
-            /// Returns the API version and kind of the objects that the fault affects. `None` if it can affect any kind.
-            pub const fn hits(&self) -> Option<(&'static str, &'static str)> {
-                match self {
-                    $(Self::$variant(_) => <$type as FaultSpec>::TARGET_KIND,)+
+                    $(Self::$variant(_) => FaultType::$variant,)+
                 }
             }
         }
@@ -66,6 +75,16 @@ macro_rules! declare {
 fault_kinds!([declare]());
 
 impl Fault {
+    /// Returns the name of the kind in a manifest.
+    pub fn kind(&self) -> &'static str {
+        self.type_().into()
+    }
+
+    /// Returns the API version and kind of the objects that the fault affects. `None` if it can affect any kind.
+    pub const fn hits(&self) -> Option<(&'static str, &'static str)> {
+        self.type_().target_kind()
+    }
+
     /// Returns whether the fault must be reverted.
     pub fn lifetime(&self) -> FaultLifetime {
         each_fault!(self, it => it.lifetime())

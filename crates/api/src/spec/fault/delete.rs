@@ -17,8 +17,6 @@ pub struct DeleteFault {
 }
 
 impl FaultSpec for DeleteFault {
-    const PERMISSIONS: &'static str = "`get`, `list` and `delete` on the kind of the targets. With `restore`, also `create`, `get` on the owners of the targets, and optionally `patch` to restore the field managers";
-
     const TARGET_KIND: Option<(&'static str, &'static str)> = None;
 
     fn lifetime(&self) -> FaultLifetime {

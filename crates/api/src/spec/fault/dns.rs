@@ -17,8 +17,6 @@ pub struct DnsFault {
 }
 
 impl FaultSpec for DnsFault {
-    const PERMISSIONS: &'static str = "`get` and `list` on `pods`, and `create` on `pods/exec`";
-
     const TARGET_KIND: Option<(&'static str, &'static str)> = Some(("v1", "Pod"));
 
     fn lifetime(&self) -> FaultLifetime {

@@ -15,7 +15,7 @@ mod scale;
 mod stress;
 mod toxiproxy;
 
-pub use body::{Fault, FaultBody};
+pub use body::{Fault, FaultBody, FaultType};
 pub use delete::DeleteFault;
 pub use dns::DnsFault;
 pub use network::{NetworkFault, PartitionMode};
@@ -95,9 +95,6 @@ pub enum FaultLifetime {
 /// Properties of a fault kind that are needed to plan an injection. `crates/actions/src/faults` contains the code that injects and reverts
 /// it.
 pub trait FaultSpec {
-    /// Permissions that the service account of the injection needs, in Markdown.
-    const PERMISSIONS: &'static str;
-
     /// API version and kind of the objects that the fault affects. `None` if it can affect any kind.
     const TARGET_KIND: Option<(&'static str, &'static str)>;
 

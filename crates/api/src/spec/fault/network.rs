@@ -55,10 +55,6 @@ impl NetworkFault {
 }
 
 impl FaultSpec for NetworkFault {
-    const PERMISSIONS: &'static str = "`get` and `list` on `pods`, and `create` on `pods/exec`. With the mode \
-        `NetworkPolicy`, `create`, `get`, `list` and `delete` on `networkpolicies` instead of `pods/exec`, and to verify \
-        the effect, `create` and `delete` on `pods`";
-
     const TARGET_KIND: Option<(&'static str, &'static str)> = Some(("v1", "Pod"));
 
     fn lifetime(&self) -> FaultLifetime {

@@ -22,9 +22,6 @@ pub struct NodeFault {
 }
 
 impl FaultSpec for NodeFault {
-    const PERMISSIONS: &'static str = "`get`, `list` and `patch` on `nodes`. With `drain`, also `get` and `list` on \
-        `pods` in all namespaces, and `create` on `pods/eviction`";
-
     const TARGET_KIND: Option<(&'static str, &'static str)> = Some(("v1", "Node"));
 
     fn lifetime(&self) -> FaultLifetime {

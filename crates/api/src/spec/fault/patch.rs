@@ -22,8 +22,6 @@ pub struct PatchFault {
 }
 
 impl FaultSpec for PatchFault {
-    const PERMISSIONS: &'static str = "`get`, `list` and `patch` on the kind of the targets. For the pod template of a StatefulSet, also `list` and `delete` on `pods`";
-
     const TARGET_KIND: Option<(&'static str, &'static str)> = None;
 
     fn lifetime(&self) -> FaultLifetime {

@@ -23,9 +23,6 @@ pub struct PodKillFault {
 }
 
 impl FaultSpec for PodKillFault {
-    const PERMISSIONS: &'static str =
-        "`get`, `list` and `delete` on `pods`. With `evict`, `create` on `pods/eviction` instead of `delete`";
-
     const TARGET_KIND: Option<(&'static str, &'static str)> = Some(("v1", "Pod"));
 
     fn lifetime(&self) -> FaultLifetime {

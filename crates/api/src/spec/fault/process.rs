@@ -52,8 +52,6 @@ pub struct ProcessFault {
 }
 
 impl FaultSpec for ProcessFault {
-    const PERMISSIONS: &'static str = "`get` and `list` on `pods`, and `create` on `pods/exec`";
-
     const TARGET_KIND: Option<(&'static str, &'static str)> = Some(("v1", "Pod"));
 
     fn lifetime(&self) -> FaultLifetime {

@@ -27,8 +27,6 @@ pub struct ResourceFault {
 }
 
 impl FaultSpec for ResourceFault {
-    const PERMISSIONS: &'static str = "`create`, `get` and `delete` on the kind of the object";
-
     const TARGET_KIND: Option<(&'static str, &'static str)> = None;
 
     fn lifetime(&self) -> FaultLifetime {

@@ -15,8 +15,6 @@ pub struct ScaleFault {
 }
 
 impl FaultSpec for ScaleFault {
-    const PERMISSIONS: &'static str = "`get`, `list` and `patch` on the kind of the targets";
-
     const TARGET_KIND: Option<(&'static str, &'static str)> = None;
 
     fn lifetime(&self) -> FaultLifetime {

@@ -45,8 +45,6 @@ pub fn bytes(quantity: &str) -> Option<u64> {
 }
 
 impl FaultSpec for StressFault {
-    const PERMISSIONS: &'static str = "`get`, `list`, `create` and `delete` on `pods`";
-
     const TARGET_KIND: Option<(&'static str, &'static str)> = Some(("v1", "Pod"));
 
     fn lifetime(&self) -> FaultLifetime {

@@ -57,8 +57,6 @@ pub struct ToxiproxyFault {
 }
 
 impl FaultSpec for ToxiproxyFault {
-    const PERMISSIONS: &'static str = "None, because Toxiproxy has no access control";
-
     const TARGET_KIND: Option<(&'static str, &'static str)> = None;
 
     fn lifetime(&self) -> FaultLifetime {

@@ -37,8 +37,6 @@ impl ApplyStep {
 
 impl StepSpec for ApplyStep {
     const BEHAVIOR: Behavior = Behavior { awaits: Awaits::Precondition, ..Behavior::WRITE };
-    const PERMISSIONS: &'static str =
-        "`create`, `get` and `patch` on the kind of the object. Also `delete`, unless `deleteAfter` is `Never`";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

@@ -29,7 +29,6 @@ pub struct AssertStep {
 
 impl StepSpec for AssertStep {
     const BEHAVIOR: Behavior = Behavior { runner: Runner::Engine, ..Behavior::READ };
-    const PERMISSIONS: &'static str = "None";
 
     fn templates(&self) -> Value {
         // The messages can also use the samples of monitors, so they are parsed with the conditions.

@@ -78,18 +78,30 @@ macro_rules! declare {
             )+
         }
 
+        /// Kind of a step, without its fields.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::VariantArray, strum::IntoStaticStr)]
+        pub enum StepType {
+            $(
+                $(#[$doc])*
+                #[strum(serialize = $name)]
+                $variant,
+            )+
+        }
+
         impl Action {
             /// Names of all kinds in a manifest.
             pub const KINDS: &[&str] = &[$($name),+];
 
-            /// Name and permissions of each kind.
-            pub const PERMISSIONS: &[(&str, &str)] = &[$(($name, $type::PERMISSIONS)),+];
+            /// Returns the kind of the step.
+            pub const fn type_(&self) -> StepType {
+                match self {
+                    $(Self::$variant(_) => StepType::$variant,)+
+                }
+            }
 
             /// Returns the name of the kind in a manifest.
-            pub const fn kind(&self) -> &'static str {
-                match self {
-                    $(Self::$variant(_) => $name,)+
-                }
+            pub fn kind(&self) -> &'static str {
+                self.type_().into()
             }
         }
     };

@@ -25,8 +25,6 @@ pub struct DeleteStep {
 
 impl StepSpec for DeleteStep {
     const BEHAVIOR: Behavior = Behavior::WRITE;
-    const PERMISSIONS: &'static str =
-        "`get` and `delete` on the kind of the object. Also `list` and `watch`, unless `wait` is `false`";
 
     fn deleted_object(&self) -> Option<&ResourceRef> {
         Some(&self.object_ref)

@@ -78,8 +78,6 @@ impl HttpStep {
 
 impl StepSpec for HttpStep {
     const BEHAVIOR: Behavior = Behavior { start: StartBehavior::AtMostOnce, runner: Runner::Server, ..Behavior::READ };
-    const PERMISSIONS: &'static str = "None for a `url`. For a `service`, the verb of the method on `services/proxy`, such \
-        as `get` for `GET` or `create` for `POST`";
 
     /// Returns the start behavior, which depends on the method. RFC 9110 defines which methods are idempotent.
     fn behavior(&self) -> Behavior {

@@ -43,8 +43,6 @@ impl InjectStep {
 
 impl StepSpec for InjectStep {
     const BEHAVIOR: Behavior = Behavior::workload(Runner::ApiServer, StopBehavior::Revert);
-    const PERMISSIONS: &'static str = "`create`, `get`, `patch`, `delete`, `list` and `watch` on \
-        `failureinjections`, and the permissions for the fault";
 
     fn injection(&self) -> Option<&Value> {
         Some(&self.template)

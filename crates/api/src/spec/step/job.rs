@@ -25,8 +25,6 @@ pub struct JobStep {
 
 impl StepSpec for JobStep {
     const BEHAVIOR: Behavior = Behavior::workload(Runner::Pods, StopBehavior::Expire);
-    const PERMISSIONS: &'static str = "`create`, `get`, `patch`, `delete`, `list` and `watch` on `jobs`. To record the exit codes \
-        and logs of failed pods, also `list` on `pods` and `get` on `pods/log`";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

@@ -49,7 +49,6 @@ impl ListStep {
 
 impl StepSpec for ListStep {
     const BEHAVIOR: Behavior = Behavior::READ;
-    const PERMISSIONS: &'static str = "`list` on the kind of the objects";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

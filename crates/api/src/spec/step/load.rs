@@ -121,7 +121,6 @@ impl JsonSchema for LoadStep {
 
 impl StepSpec for LoadStep {
     const BEHAVIOR: Behavior = Behavior::workload(Runner::Engine, StopBehavior::End);
-    const PERMISSIONS: &'static str = "`create`, `get`, `patch` and `delete` on `pods`, and `get` on `pods/log`";
 
     fn templates(&self) -> Value {
         let mut fields = self.written.clone();

@@ -33,7 +33,7 @@ pub use apply::ApplyStep;
 pub use artifacts::{Artifacts, DEFAULT_DIRECTORY};
 pub use assert::{AssertStep, Assertion};
 pub use behavior::{Awaits, Behavior, Runner, StartBehavior, StopBehavior};
-pub use body::{Action, StepBody};
+pub use body::{Action, StepBody, StepType};
 pub use delete::DeleteStep;
 pub use http::{Header, HttpStep, check_target};
 pub use inject::InjectStep;
@@ -118,8 +118,6 @@ pub const MAX_EXPRESSION_BYTES: u32 = 4_096;
 pub trait StepSpec: Serialize {
     /// Behavior of an attempt.
     const BEHAVIOR: Behavior;
-    /// Permissions that the service account of the run needs, in Markdown.
-    const PERMISSIONS: &'static str;
 
     /// Returns the behavior of an attempt. For some kinds, it depends on the fields of the step.
     fn behavior(&self) -> Behavior {

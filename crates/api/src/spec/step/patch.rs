@@ -45,7 +45,6 @@ pub struct PatchStep {
 
 impl StepSpec for PatchStep {
     const BEHAVIOR: Behavior = Behavior::WRITE;
-    const PERMISSIONS: &'static str = "`patch` on the kind of the object, or on its `subresource`";
 
     fn behavior(&self) -> Behavior {
         let start = match self.type_ {

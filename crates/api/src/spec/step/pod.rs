@@ -61,8 +61,6 @@ pub struct PodStep {
 
 impl StepSpec for PodStep {
     const BEHAVIOR: Behavior = Behavior::workload(Runner::Pod, StopBehavior::Expire);
-    const PERMISSIONS: &'static str = "`create`, `get`, `patch` and `delete` on `pods`, and `get` on `pods/log`. On \
-        another cluster, also `list` and `watch` on `pods`";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

@@ -33,7 +33,6 @@ pub struct ResourceStep {
 
 impl StepSpec for ResourceStep {
     const BEHAVIOR: Behavior = Behavior::workload(Runner::ApiServer, StopBehavior::Delete);
-    const PERMISSIONS: &'static str = "`create`, `get`, `delete`, `list` and `watch` on the kind of the object";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

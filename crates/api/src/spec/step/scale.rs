@@ -26,8 +26,6 @@ pub struct ScaleStep {
 
 impl StepSpec for ScaleStep {
     const BEHAVIOR: Behavior = Behavior::WRITE;
-    const PERMISSIONS: &'static str = "`patch` on the subresource `scale` of the kind, such as `deployments/scale`. \
-        Also `list` and `watch` on the kind, unless `wait` is `false`";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

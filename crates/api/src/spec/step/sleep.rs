@@ -16,7 +16,6 @@ pub struct SleepStep {
 
 impl StepSpec for SleepStep {
     const BEHAVIOR: Behavior = Behavior { runner: Runner::Engine, stop: StopBehavior::End, ..Behavior::READ };
-    const PERMISSIONS: &'static str = "None";
 
     fn pause(&self) -> Option<Duration> {
         Some(self.duration)

@@ -27,7 +27,6 @@ pub struct WaitStep {
 
 impl StepSpec for WaitStep {
     const BEHAVIOR: Behavior = Behavior { awaits: Awaits::State, ..Behavior::READ };
-    const PERMISSIONS: &'static str = "`list` and `watch` on the kind of the object";
 
     fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()
