@@ -29,7 +29,7 @@ use std::collections::BTreeMap;
 
 use soak_api::{
     Condition, ConditionStatus, Reason, RunState, SoakRun,
-    checkpoint::{CheckpointError, Failure, StepStatus, Termination},
+    checkpoint::{Cause, CheckpointError, Failure, StepStatus, Termination},
     status::condition,
     text,
 };
@@ -212,9 +212,13 @@ fn backoff(first: TimeDelta, failures: u32) -> TimeDelta {
 
 /// Sets the reason for which the run ends, unless the run has one already.
 pub(crate) fn terminate(status: &mut RunState, reason: impl Into<Reason>, message: &str, context: &Context<'_>) {
+    terminate_for(Cause::Other, status, reason.into(), message, context);
+}
+
+/// Does the same as [`terminate`] if one part of the run is the cause.
+pub(crate) fn terminate_for(cause: Cause, status: &mut RunState, reason: Reason, message: &str, context: &Context<'_>) {
     if status.termination.is_none() {
-        status.termination =
-            Some(Termination { reason: reason.into(), message: text::cut(message, 1_024), at: context.now });
+        status.termination = Some(Termination { reason, message: text::cut(message, 1_024), cause, at: context.now });
     }
 }
 

@@ -7,17 +7,13 @@ use croner::{
     parser::{CronParser, Seconds, Year},
 };
 
+use crate::PlanError;
 use soak_api::text;
 
 /// Alias that the parser does not support, with its expression.
 const MIDNIGHT: (&str, &str) = ("@midnight", "0 0 * * *");
 /// All supported aliases.
 const ALIASES: [&str; 7] = ["@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly"];
-
-/// Error of an invalid schedule or time zone. The message lists accepted values.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct CronScheduleError(String);
 
 /// Parsed cron expression with its time zone.
 ///
@@ -36,9 +32,9 @@ impl CronSchedule {
     /// # Errors
     ///
     /// Returns an error that names the invalid field.
-    pub fn parse(schedule: &str, zone: Option<&str>) -> Result<Self, CronScheduleError> {
+    pub fn parse(schedule: &str, zone: Option<&str>) -> Result<Self, PlanError> {
         let excerpt = text::cut(schedule, 64);
-        let invalid = |problem: &str| CronScheduleError(format!("spec.schedule: `{excerpt}` {problem}"));
+        let invalid = |problem: &str| PlanError::new("spec.schedule", format!("`{excerpt}` {problem}"));
         let source = schedule.trim();
         if source.contains("TZ=") {
             return Err(invalid("contains a time zone; use spec.timeZone instead"));
@@ -65,9 +61,9 @@ impl CronSchedule {
         let name = zone.unwrap_or("Etc/UTC");
         let zone = name.parse().map_err(|_| {
             let name = text::cut(name, 64);
-            CronScheduleError(format!(
-                "spec.timeZone: `{name}` is not a valid IANA time zone; use a name such as Europe/Berlin or Etc/UTC"
-            ))
+            let problem =
+                format!("`{name}` is not a valid IANA time zone; use a name such as Europe/Berlin or Etc/UTC");
+            PlanError::new("spec.timeZone", problem)
         })?;
         Ok(Self { cron, time_zone: zone, source: format!("{source} {name}") })
     }

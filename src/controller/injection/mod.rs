@@ -232,12 +232,12 @@ fn has_fault(injection: &FailureInjection) -> bool {
 
 /// Parses an injection. If the spec is too large, returns the injection with only the short fields of its spec, and the
 /// error. These fields are sufficient to revert a fault.
-fn parse(cached: &CachedInjection) -> Result<(FailureInjection, Option<PlanError>), String> {
+fn parse(cached: &CachedInjection) -> Result<(FailureInjection, Option<PlanError>), PlanError> {
     match cached.parse() {
         Ok(injection) => Ok((injection, None)),
         Err(error) => {
             let injection = cached.parse_short_fields().map_err(|_| error.clone())?;
-            Ok((injection, Some(PlanError::new("spec", error.trim_start_matches("spec: ")))))
+            Ok((injection, Some(error)))
         }
     }
 }

@@ -28,6 +28,7 @@ use soak_api::{
     FailureInjection, FailureInjectionSpec, SoakSchedule, SoakSearch, SoakTemplate, limits,
     renames::{self, Rename},
 };
+use soak_plan::PlanError;
 
 /// Maximum length of a field that [`Cached::parse_short_fields`] returns, in bytes.
 const MAX_SHORT_FIELD: usize = 4_096;
@@ -96,7 +97,7 @@ impl<K: Watched> Cached<K> {
     /// # Errors
     ///
     /// Returns an error if the spec is too large, or if the object is older than the schema and doesn't match it.
-    pub fn parse(&self) -> Result<K, String> {
+    pub fn parse(&self) -> Result<K, PlanError> {
         self.parse_with_spec(&self.spec)
     }
 
@@ -105,8 +106,9 @@ impl<K: Watched> Cached<K> {
     /// # Errors
     ///
     /// Returns an error if a required field is too long, or if the object doesn't match the schema.
-    pub fn parse_short_fields(&self) -> Result<K, String> {
-        let fields: BTreeMap<String, RawJson> = serde_json::from_str(&self.spec).map_err(|error| error.to_string())?;
+    pub fn parse_short_fields(&self) -> Result<K, PlanError> {
+        let fields: BTreeMap<String, RawJson> =
+            serde_json::from_str(&self.spec).map_err(|error| PlanError::new("spec", error.to_string()))?;
         let short = fields.iter().filter(|(_, value)| value.0.len() <= MAX_SHORT_FIELD);
         let short: Vec<String> = short.map(|(name, value)| format!("{name:?}:{}", value.0)).collect();
         self.parse_with_spec(&format!("{{{}}}", short.join(",")))
@@ -134,10 +136,10 @@ impl<K: Watched> Cached<K> {
         limits::parse(&*self.status)
     }
 
-    fn parse_with_spec(&self, spec: &str) -> Result<K, String> {
+    fn parse_with_spec(&self, spec: &str) -> Result<K, PlanError> {
         // Without its status, an object would appear to be new.
-        let status = self.parse_status().map_err(|error| format!("status: {error}"))?;
-        let spec = limits::parse(spec).map_err(|error| format!("spec: {error}"))?;
+        let status = self.parse_status().map_err(|error| PlanError::new("status", error.to_string()))?;
+        let spec = limits::parse(spec).map_err(|error| PlanError::new("spec", error.to_string()))?;
         Ok(K::from_parts(self.metadata.clone(), spec, status))
     }
 

@@ -140,7 +140,7 @@ impl CachedRun {
     /// # Errors
     ///
     /// Returns an error if the status is unreadable, or if the spec is too large or has no service account.
-    pub fn parse_or_salvage(&self) -> Result<SoakRun, String> {
+    pub fn parse_or_salvage(&self) -> Result<SoakRun, PlanError> {
         self.parse().or_else(|error| {
             let salvaged = self.parse_status().ok().zip(SoakRunSpec::salvage(self.upgraded_spec().0));
             let (status, spec) = salvaged.ok_or(error)?;

@@ -210,6 +210,7 @@ fn summary(records: &RunRecords) -> SummaryRecord {
                 "{} of {completed} cycles succeeded; the required success rate is 0.995",
                 completed - failed
             ),
+            ..Verdict::default()
         },
         started_at: Some(at(0)),
         finished_at: Some(at(end)),

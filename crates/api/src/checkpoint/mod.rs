@@ -20,6 +20,7 @@ use crate::{
     status::condition::unobserved,
 };
 
+mod cause;
 mod check;
 mod cluster;
 pub(crate) mod encoding;
@@ -29,6 +30,7 @@ mod notification;
 mod results;
 mod section;
 
+pub use cause::Cause;
 pub use check::{BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, Origin, OutputCycles, ProvisionalSamples};
 pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
 pub use encoding::{CheckpointError, LATEST_VERSION};
@@ -220,12 +222,15 @@ pub struct Hold {
 
 /// Cause for the end of a run. It doesn't change after it is set.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
 pub struct Termination {
     /// Machine-readable reason in CamelCase.
     pub reason: Reason,
     /// Human-readable description of the cause.
     pub message: String,
+    /// Part of the run that has ended it.
+    #[serde(default)]
+    pub cause: Cause,
     /// Time at which the cause was set.
     pub at: DateTime<Utc>,
 }
@@ -375,6 +380,16 @@ impl RunState {
     /// Returns whether the run attempt has a stored spec, given the text and today's digest of that spec.
     pub fn has_spec(&self, text: &str, digest: &str) -> bool {
         self.spec_digest == digest || self.has_earlier_digest && is_earlier_digest(text, &self.spec_digest)
+    }
+
+    /// Returns the part of the run that has ended it.
+    pub fn cause(&self) -> Cause {
+        self.termination.as_ref().map_or(Cause::Other, |termination| termination.cause.clone())
+    }
+
+    /// Returns the last failed cycle among the recent ones.
+    pub fn last_failed_cycle(&self) -> Option<&CycleSummary> {
+        self.recent_cycles.iter().rfind(|cycle| cycle.outcome == Outcome::Failed)
     }
 
     /// Returns the states of the monitors.

@@ -144,6 +144,9 @@ pub struct Alerts {
     pub truncated: bool,
     /// Description of the first alert that fails the run.
     pub failure: Option<String>,
+    /// That alert.
+    #[serde(default)]
+    pub failure_cause: super::Cause,
     /// State of each monitor.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub monitors: Vec<MonitorStatus>,

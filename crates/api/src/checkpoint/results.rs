@@ -4,8 +4,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, is_zero, section::SectionKind};
-use crate::Reason;
+use super::{Failure, Outcome, is_zero, section::SectionKind};
 use soak_analysis::Series;
 
 /// Number of cycles by outcome.
@@ -32,7 +31,8 @@ pub struct CycleCounts {
 
 /// Summary of a finished cycle.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
+#[schemars(rename = "CycleSummary")]
 pub struct CycleSummary {
     /// Number of the cycle.
     pub number: u32,
@@ -41,19 +41,15 @@ pub struct CycleSummary {
     /// Reason and message of the failure, as `REASON: MESSAGE`. Empty if the cycle succeeded.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
+    /// Failure of the cycle. Unset if it succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<Failure>,
     /// Time at which the cycle started.
     pub started_at: DateTime<Utc>,
     /// Duration of the cycle in milliseconds.
     pub duration_milliseconds: i64,
     /// Digest of the record.
     pub digest: String,
-}
-
-impl CycleSummary {
-    /// Returns the reason and the message of the failure, which released formats store in one string.
-    pub fn failure(&self) -> Option<(Reason, &str)> {
-        self.reason.split_once(": ").map(|(reason, message)| (reason.into(), message))
-    }
 }
 
 /// Distribution of a duration in seconds, or of a numeric output, over all cycles.

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Outcome;
+use super::{Cause, Outcome};
 use crate::{
     Reason,
     records::{ContainerRecord, LoadRecord, LogRecord},
@@ -198,6 +198,7 @@ pub struct SavedPod {
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts of the stored format")]
 pub struct StepStatus {
     /// Name of the step, or `group/member`.
     pub name: String,
@@ -326,12 +327,16 @@ pub struct PhaseStatus {
 /// Cause of a failure.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
+#[schemars(rename = "Failure")]
 pub struct Failure {
     /// Machine-readable reason in CamelCase.
     pub reason: Reason,
     /// Human-readable description of the cause.
     pub message: String,
+    /// Part of the run that has failed.
+    #[serde(default)]
+    pub cause: Box<Cause>,
     /// Whether a retry can help.
     #[serde(default)]
     pub transient: bool,

@@ -181,7 +181,10 @@ impl Truncate for SummaryRecord {
         sections
             .filter_map(|section| section.failure.as_mut())
             .for_each(|failure| shorten(&mut failure.message, bytes));
-        self.recent_cycles.iter_mut().for_each(|cycle| shorten(&mut cycle.reason, bytes));
+        for cycle in &mut self.recent_cycles {
+            shorten(&mut cycle.reason, bytes);
+            cycle.failure.iter_mut().for_each(|failure| shorten(&mut failure.message, bytes));
+        }
         self.environment.parameters.values_mut().for_each(|value| shorten(value, bytes));
         if number == 3 {
             self.metrics.clear();

@@ -130,6 +130,7 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogRecord>) -> StepRec
         node,
         exit_code,
         outputs,
+        has_unread_outputs: _,
         previous_attempts,
         failed_pods,
         repetitions: _,
@@ -246,7 +247,12 @@ impl SummaryRecord {
         let latencies = requests.filter_map(|(name, it)| latency_summary(&name, &it.latency));
         Self {
             run,
-            verdict: Verdict { phase: status.phase, reason: status.reason.clone(), message: status.message.clone() },
+            verdict: Verdict {
+                phase: status.phase,
+                reason: status.reason.clone(),
+                message: status.message.clone(),
+                cause: status.cause(),
+            },
             started_at: status.started_at,
             finished_at: status.finished_at,
             cycles: status.cycles.clone(),

@@ -11,8 +11,8 @@ use super::{
     digest,
 };
 use crate::checkpoint::{
-    CycleSummary, Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, RunPhase, SectionKind, SectionStatus,
-    StepState, StepStatus,
+    Cause, CycleSummary, Failure, Outcome, OutputValue, PhaseStatus, PreviousAttempt, RunPhase, SectionKind,
+    SectionStatus, StepState, StepStatus,
 };
 
 pub fn at(seconds: i64) -> DateTime<Utc> {
@@ -45,6 +45,7 @@ fn failure() -> Failure {
         injection: None,
         reason: "Timeout".into(),
         message: "step checks/rpo: not within 1m".into(),
+        cause: Cause::Step { phase: "verify".into(), step: "checks/rpo".into() }.into(),
         transient: true,
         exit_code: Some(124),
         class: None,
@@ -142,6 +143,7 @@ pub fn summary() -> SummaryRecord {
             phase: RunPhase::Failed,
             reason: "CriteriaNotMet".into(),
             message: "18 of 20 cycles succeeded".into(),
+            cause: *failure().cause,
         },
         started_at: Some(at(-100)),
         finished_at: Some(at(4_000)),
@@ -167,6 +169,7 @@ pub fn summary() -> SummaryRecord {
             number: 12,
             outcome: Outcome::Failed,
             reason: "Timeout: step checks/rpo: not within 1m".into(),
+            failure: Some(failure()),
             started_at: at(-20),
             duration_milliseconds: 113_000,
             digest: digest("a record"),

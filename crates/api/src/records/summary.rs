@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     Reason,
-    checkpoint::{CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase},
+    checkpoint::{Cause, CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase},
 };
 
 /// Version of [`SummaryRecord`]. Fields can be added within a version, but not changed or removed.
@@ -27,6 +27,8 @@ pub enum SummarySchema {
 
 /// Verdict of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(remote = "Self")]
+#[schemars(rename = "Verdict")]
 pub struct Verdict {
     /// Final phase of the run.
     pub phase: RunPhase,
@@ -34,6 +36,9 @@ pub struct Verdict {
     pub reason: Reason,
     /// Human-readable description of the cause.
     pub message: String,
+    /// Part of the run that has decided the verdict.
+    #[serde(default)]
+    pub cause: Cause,
 }
 
 /// Share of successful cycles among those that succeeded or failed, with its confidence interval.

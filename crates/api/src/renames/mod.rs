@@ -6,6 +6,7 @@
 //!
 //! This folder may use the specs, the statuses and the records.
 
+mod causes;
 mod command_line;
 mod convert;
 mod digest;

@@ -62,7 +62,8 @@ impl RunOutcome {
 /// Run of a search.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
+#[schemars(rename = "SearchRun")]
 pub struct SearchRun {
     /// Name of the run.
     pub name: String,
@@ -80,6 +81,8 @@ pub struct SearchRun {
     /// Step and reason of the failure, or why the run was skipped.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause: String,
+    /// Machine-readable reason why the run was skipped, in CamelCase.
+    pub skip_reason: Option<Reason>,
     /// Values of the checks in `status.checks`, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub values: BTreeMap<String, f64>,

@@ -20,7 +20,7 @@ use super::Context;
 use soak_analysis::load::{MAX_NAMES, OTHER, Tally};
 use soak_api::{
     Reason, RunState,
-    checkpoint::{Activation, LoadResults, LoadStatus, PhaseStatus, Slot, StepState},
+    checkpoint::{Activation, Cause, LoadResults, LoadStatus, PhaseStatus, Slot, StepState},
 };
 use soak_expr::Condition;
 use soak_plan::{
@@ -29,9 +29,6 @@ use soak_plan::{
 };
 
 pub(super) use results::{describe_activity, notes, variable};
-
-/// Part of the message of a load that the system under test has made fail.
-pub(crate) const STOPPED_BY_FAILURES: &str = "which reaches stopAtFailureRate";
 
 /// State of the loads, as the steps of the current phase see it.
 #[derive(Default)]
@@ -169,7 +166,10 @@ fn advance_load<'a>(
     let is_dropped = has_ended && key.is_none();
     load.activation = (!is_dropped).then_some(activation);
     if let Some(failure) = failure {
-        crate::terminate(status, Reason::LoadFailed, &format!("load {}: {}", load_plan.name, failure.message), context);
+        let load = load_plan.name.clone();
+        let message = format!("load {load}: {}", failure.message);
+        let cause = if failure.cause == Cause::Other { Cause::Load { load } } else { failure.cause };
+        crate::terminate_for(cause, status, Reason::LoadFailed, &message, context);
     }
     Some(Counted { load: &load_plan.name, results: added, until: counted_until, is_last: is_dropped })
 }

@@ -6,7 +6,11 @@ use chrono::{DateTime, TimeDelta};
 
 use super::{Decision, ticks::RECENT};
 use soak_analysis::load::Tick;
-use soak_api::{Reason, checkpoint::Failure, format, text};
+use soak_api::{
+    Reason,
+    checkpoint::{Cause, Failure},
+    format, text,
+};
 use soak_plan::WorkerState;
 
 /// Time after which a load fails if only failed requests have ended, in milliseconds.
@@ -43,7 +47,12 @@ impl Decision<'_, '_> {
             && self.activation.is_ready
         {
             let (rate, error) = (format::value(rate, "%"), self.describe_error());
-            self.fail(&format!("{rate} of the recent requests failed, {}{error}", super::STOPPED_BY_FAILURES));
+            self.activation.failure.get_or_insert(Failure {
+                reason: Reason::LoadFailed,
+                message: format!("{rate} of the recent requests failed, which reaches stopAtFailureRate{error}"),
+                cause: Cause::FailedRequests { load: self.plan.name.clone() }.into(),
+                ..Failure::default()
+            });
         }
         let origin =
             self.activation.origin.and_then(DateTime::from_timestamp_millis).filter(|_| self.activation.step.is_some());

@@ -24,7 +24,7 @@ use freshness::request_evaluation;
 use gaps::{add_failed_time, failing_since, measure_downtime};
 use soak_api::{
     ConditionStatus, Reason, RunState, SoakRun,
-    checkpoint::{Alert, AlertState, Alerts, Failure, MAX_ALERTS, MonitorStatus, SectionKind, SectionStatus},
+    checkpoint::{Alert, AlertState, Alerts, Cause, Failure, MAX_ALERTS, MonitorStatus, SectionKind, SectionStatus},
     names::{condition_type, event},
     spec::monitor::AlertPolicy,
     text,
@@ -104,7 +104,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     if let Some(alert) = aborting
         && status.termination.is_none()
     {
-        crate::terminate(status, Reason::Aborted, &describe_alert(alert), context);
+        crate::terminate_for(as_cause(alert), status, Reason::Aborted, &describe_alert(alert), context);
     }
     // An alert that has fired for an ended condition must be resolved before the next cycle starts.
     for (monitor, observation) in observed.filter(|(_, it)| !it.ended_conditions.is_empty()) {
@@ -315,6 +315,7 @@ fn record_firing(alert: &Alert, alerts: &mut Alerts, context: &mut Context<'_>) 
     context.emit_event(ObjectEventType::Warning, event::ALERT_FIRING, describe_alert(alert));
     if alert.policy == AlertPolicy::FailRun && alerts.failure.is_none() {
         alerts.failure = Some(describe_alert(alert));
+        alerts.failure_cause = as_cause(alert);
     }
     let monitor = monitor_status(alerts, &alert.monitor);
     monitor.fired = monitor.fired.saturating_add(1);
@@ -356,6 +357,10 @@ fn make_room(list: &mut Vec<Alert>, new: &Alert) -> bool {
     let stored = list.iter().map(|alert| (importance(alert, list), alert.resolved_at, Reverse(alert.since)));
     let least = stored.zip(0..).min().filter(|((least, ..), _)| *least < importance(new, list));
     least.map(|(_, at)| list.remove(at)).is_some()
+}
+
+fn as_cause(alert: &Alert) -> Cause {
+    Cause::Alert { monitor: alert.monitor.clone(), alert: alert.alert.clone() }
 }
 
 fn alert_name(alert: &Alert) -> String {
@@ -411,6 +416,7 @@ pub(super) fn cycle_failure(
     Some(Failure {
         reason: Reason::AlertFiring,
         message: text::cut(&describe_alert(alert), text::MESSAGE),
+        cause: as_cause(alert).into(),
         injection: faults::find_active(plan, section, alert.since, alert.since),
         ..Failure::default()
     })

@@ -4,12 +4,12 @@ use chrono::TimeDelta;
 
 use super::{excluded_time, section};
 use crate::{
-    Context, loads, monitor, terminate,
+    Context, loads, monitor, terminate, terminate_for,
     verdict::{self, checks},
 };
 use soak_api::{
     Reason, RunState,
-    checkpoint::{RunPhase, Termination},
+    checkpoint::{Cause, RunPhase, Termination},
     text,
 };
 use soak_plan::{Effect, ObjectEventType, Plan, RecordObservation};
@@ -47,20 +47,22 @@ pub(super) fn check_interruption(digest: &str, status: &mut RunState, context: &
 
 /// Ends the run after its last cycle, after its duration, when the failure policy is exceeded or when its verdict is settled.
 pub(super) fn check_completion(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
-    if let Some(message) = status.alerts.as_ref().and_then(|alerts| alerts.failure.clone()) {
-        return terminate(status, Reason::AlertFiring, &message, context);
+    if let Some(alerts) = &status.alerts
+        && let Some(message) = alerts.failure.clone()
+    {
+        return terminate_for(alerts.failure_cause.clone(), status, Reason::AlertFiring, &message, context);
     }
     let counts = &status.cycles;
     let policy = &plan.failure_policy;
     if (policy.stop_on_failure && counts.failed > 0) || policy.max_failures.is_some_and(|max| counts.failed > max) {
         let (failed, all, last) = (counts.failed, counts.completed, verdict::describe_last_failure(status));
         let message = format!("{failed} of {all} cycles failed, which exceeds the failure policy{last}");
-        return terminate(status, Reason::FailurePolicyExceeded, &message, context);
+        return terminate_for(verdict::last_cause(status), status, Reason::FailurePolicyExceeded, &message, context);
     }
     if policy.max_consecutive_failures.is_some_and(|max| counts.consecutive_failures > max) {
         let (failed, last) = (counts.consecutive_failures, verdict::describe_last_failure(status));
         let message = format!("{failed} consecutive cycles failed, which exceeds the failure policy{last}");
-        return terminate(status, Reason::FailurePolicyExceeded, &message, context);
+        return terminate_for(verdict::last_cause(status), status, Reason::FailurePolicyExceeded, &message, context);
     }
     // The time after the last cycle does not count, because a user may repair the environment while the run is suspended.
     let last_end = status
@@ -76,7 +78,7 @@ pub(super) fn check_completion(plan: &Plan, status: &mut RunState, context: &mut
             counts.completed,
             verdict::describe_last_failure(status)
         );
-        return terminate(status, Reason::InfrastructureError, &message, context);
+        return terminate_for(verdict::last_cause(status), status, Reason::InfrastructureError, &message, context);
     }
     let is_complete = plan.cycles.is_some_and(|cycles| counts.completed >= cycles);
     let is_expired = !is_complete
@@ -93,8 +95,8 @@ pub(super) fn check_completion(plan: &Plan, status: &mut RunState, context: &mut
     } else {
         verdict::evaluate_early(plan, status)
     };
-    if let Some((reason, message)) = result {
-        terminate(status, reason, &message, context);
+    if let Some(verdict::Conclusion { reason, message, cause }) = result {
+        terminate_for(cause, status, reason, &message, context);
     }
 }
 
@@ -112,6 +114,7 @@ pub(super) fn store_summary_and_finish(status: &mut RunState, context: &mut Cont
         status.termination = Some(Termination {
             reason: Reason::InfrastructureError,
             message: text::cut(&message, 1_024),
+            cause: Cause::Other,
             at: context.now,
         });
     } else if status.started_at.is_some() {
@@ -128,6 +131,7 @@ pub(super) fn store_summary_and_finish(status: &mut RunState, context: &mut Cont
                 status.termination = Some(Termination {
                     reason,
                     message: text::cut(&format!("{error}: {message}"), 1_024),
+                    cause: Cause::Other,
                     at: context.now,
                 });
             }

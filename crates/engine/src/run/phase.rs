@@ -12,7 +12,7 @@ use super::{
 use crate::{Context, SectionContext, attempt_key, faults, monitor, roles, time::outages};
 use soak_api::{
     Reason,
-    checkpoint::{Failure, Outcome, PhaseStatus, StepState, StepStatus, TrackedObject},
+    checkpoint::{Cause, Failure, Outcome, PhaseStatus, StepState, StepStatus, TrackedObject},
     spec::step::{Runner, StopBehavior},
 };
 use soak_expr::Scope;
@@ -381,6 +381,7 @@ fn failure_of_late_retry(plan: &PhasePlan, steps: &[StepStatus]) -> Option<Failu
     let mut failure = Failure {
         reason: failed.reason.clone(),
         message: soak_api::text::cut(&message, soak_api::text::MESSAGE),
+        cause: Cause::Step { phase: plan.name.clone(), step: step.name.clone() }.into(),
         transient: failed.transient,
         exit_code: failed.exit_code,
         ..Failure::default()
@@ -398,6 +399,7 @@ fn failure_of_step(status: &StepStatus, phase: &PhaseStatus) -> Failure {
             &format!("step {}: {}{note}", status.name, failure.message),
             soak_api::text::MESSAGE,
         ),
+        cause: Cause::Step { phase: phase.name.clone(), step: status.name.clone() }.into(),
         ..failure
     }
 }

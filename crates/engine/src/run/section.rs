@@ -10,7 +10,7 @@ use crate::{
 };
 use soak_api::{
     Reason, RunState,
-    checkpoint::{Failure, Outcome, PhaseStatus, SectionKind, SectionStatus, StepState},
+    checkpoint::{Cause, Failure, Outcome, PhaseStatus, SectionKind, SectionStatus, StepState},
     names::event,
     spec::{monitor::AlertPolicy, step::DeleteAfter},
 };
@@ -192,7 +192,8 @@ fn advance_phases(
                 format!("Failed to finish phase {message}"),
             );
         }
-        section.failure.get_or_insert(Failure { message, ..failure });
+        let cause = failure.cause.or(Cause::Phase { phase: current.name.clone() }).into();
+        section.failure.get_or_insert(Failure { message, cause, ..failure });
     }
     // After a failure, only the phases with `finally` run.
     let Some(next) = following.clone().find(|next| next.finally || section.failure.is_none()) else {
@@ -221,6 +222,7 @@ fn stop_reason(
         return Some(Failure {
             reason: termination.reason.clone(),
             message: termination.message.clone(),
+            cause: termination.cause.clone().into(),
             ..Failure::default()
         });
     }

@@ -12,7 +12,7 @@ use soak_analysis::Sketch;
 use soak_api::{
     Reason, RunState,
     checkpoint::{
-        CycleSummary, MAX_LAST_OUTPUTS, MAX_METRICS, Metric, Outcome, OutputValue, RECENT_CYCLES, SectionKind,
+        CycleSummary, Failure, MAX_LAST_OUTPUTS, MAX_METRICS, Metric, Outcome, OutputValue, RECENT_CYCLES, SectionKind,
         SectionStatus, StepStatus,
     },
     names::event,
@@ -32,7 +32,8 @@ pub(crate) fn add_section(plan: &Plan, section: SectionStatus, status: &mut RunS
             status.setup_steps = steps.map(keep_readable_fields).collect();
             if !status.setup_completed && status.termination.is_none() {
                 let failure = section.failure.unwrap_or_default();
-                crate::terminate(
+                crate::terminate_for(
+                    failure.cause,
                     status,
                     Reason::SetupFailed,
                     &format!("the setup failed: {}: {}", failure.reason, failure.message),
@@ -76,7 +77,7 @@ fn add_cycle(plan: &Plan, section: &SectionStatus, outcome: Outcome, status: &mu
     status.infrastructure_failures += u32::from(infrastructure_failure.is_some());
     status.failing_since = match (infrastructure_failure, status.recent_cycles.last()) {
         (Some(_), None) => Some(section.started_at),
-        (Some(failure), Some(last)) if last.failure().is_some_and(|(reason, _)| reason == failure.reason) => {
+        (Some(failure), Some(last)) if last.failure.as_ref().is_some_and(|it| it.reason == failure.reason) => {
             status.failing_since
         }
         _ => None,
@@ -91,6 +92,7 @@ fn add_cycle(plan: &Plan, section: &SectionStatus, outcome: Outcome, status: &mu
         reason: section.failure.as_ref().map_or_else(String::new, |failure| {
             text::cut(&format!("{}: {}", failure.reason, failure.message), text::MESSAGE)
         }),
+        failure: section.failure.clone().map(|it| Failure { message: text::cut(&it.message, text::MESSAGE), ..it }),
         started_at: section.started_at,
         duration_milliseconds: (finished - section.started_at).num_milliseconds().max(0),
         digest,

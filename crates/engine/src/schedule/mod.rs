@@ -24,7 +24,7 @@ use soak_api::{
 };
 use soak_plan::{ObjectEvent, ObjectEventType};
 
-pub use soak_plan::schedule::{CronSchedule, CronScheduleError};
+pub use soak_plan::schedule::CronSchedule;
 
 /// Maximum clock skew between operators. `status.lastProcessedTime` is corrected if it is further in the future.
 const MAX_CLOCK_SKEW: TimeDelta = TimeDelta::minutes(10);

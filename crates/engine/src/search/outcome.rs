@@ -1,9 +1,8 @@
 //! Meaning of a finished run for its search. A run whose test broke is skipped, so that it never counts against its candidate.
 
-use crate::loads::STOPPED_BY_FAILURES;
 use soak_api::{
     Reason, RunState,
-    checkpoint::{Outcome, RunPhase},
+    checkpoint::{Cause, Failure, Outcome, RunPhase},
     spec::soaksearch::Question,
     status::search::{RunOutcome, SearchCheck, SearchRun},
     text,
@@ -15,7 +14,7 @@ const MAX_CAUSE: usize = 200;
 /// Records the result of a finished run.
 pub(super) fn record(run: &mut SearchRun, state: &RunState, question: Question<'_>, checks: &[SearchCheck]) {
     if !state.unreverted_injections.is_empty() {
-        return skip(run, &format!("{}: {}", Reason::LeftBehind, state.unreverted_injections.join(", ")));
+        return skip_with_reason(run, &Reason::LeftBehind, &state.unreverted_injections.join(", "));
     }
     if state.phase == RunPhase::Succeeded {
         (run.outcome, run.clean_cycles) = (Some(RunOutcome::Succeeded), state.cycles.succeeded);
@@ -23,7 +22,7 @@ pub(super) fn record(run: &mut SearchRun, state: &RunState, question: Question<'
         (run.outcome, run.clean_cycles, run.cause) =
             (Some(RunOutcome::Failed), clean_cycles, text::cut(&cause, MAX_CAUSE));
     } else {
-        return skip(run, &format!("{}: {}", state.reason, state.message));
+        return skip_with_reason(run, &state.reason, &state.message);
     }
     let value = |check: &SearchCheck| {
         let result = state.check_results().iter().find(|it| it.status.name == check.name)?;
@@ -33,43 +32,52 @@ pub(super) fn record(run: &mut SearchRun, state: &RunState, question: Question<'
     if let Question::Comparison(_) = question {
         // Failed cycles have no durations, so the rest would look too fast.
         if state.phase != RunPhase::Succeeded && state.cycles.failed > 0 {
-            skip(run, &format!("{}: {}", state.reason, state.message));
+            skip_with_reason(run, &state.reason, &state.message);
         } else if let Some(check) = checks.iter().find(|it| run.values.get(&it.name).is_none_or(|value| *value <= 0.0))
         {
-            skip(run, &format!("check {} has no positive value", check.name));
+            skip(run, Reason::Inconclusive, &format!("check {} has no positive value", check.name));
         }
     }
 }
 
-pub(super) fn skip(run: &mut SearchRun, cause: &str) {
-    (run.outcome, run.clean_cycles, run.cause) = (Some(RunOutcome::Skipped), 0, text::cut(cause, MAX_CAUSE));
+fn skip_with_reason(run: &mut SearchRun, reason: &Reason, message: &str) {
+    skip(run, reason.clone(), &format!("{reason}: {message}"));
+}
+
+pub(super) fn skip(run: &mut SearchRun, reason: Reason, description: &str) {
+    run.outcome = Some(RunOutcome::Skipped);
+    run.skip_reason = Some(reason);
+    run.cause = text::cut(description, MAX_CAUSE);
+    run.clean_cycles = 0;
     run.values.clear();
 }
 
 /// Returns whether a fault of a run could not be reverted.
 pub(super) fn has_left_fault(run: &SearchRun) -> bool {
-    run.outcome == Some(RunOutcome::Skipped) && run.cause.starts_with(Reason::LeftBehind.as_str())
+    run.skip_reason == Some(Reason::LeftBehind)
 }
 
 /// Returns the group of the failure of the system, and the number of cycles before it. Returns `None` if the test broke.
 ///
-/// A failure of the whole run, such as that of a check, counts as that of its first cycle.
+/// Active searches store the group and compare it with later ones, so its form must not change. A failure of the whole run, such as that of a check, counts as that of its first cycle.
 fn failure(state: &RunState) -> Option<(String, u32)> {
     let is_verdict = matches!(
         state.reason,
         Reason::CriteriaNotMet | Reason::FailurePolicyExceeded | Reason::AlertFiring | Reason::DeadlineExceeded
     );
     // A load also fails if its URL or its script is wrong.
-    let is_overloaded = state.reason == Reason::LoadFailed && state.message.contains(STOPPED_BY_FAILURES);
+    let is_overloaded = state.reason == Reason::LoadFailed && matches!(state.cause(), Cause::FailedRequests { .. });
     if state.phase != RunPhase::Failed || state.checkpoint_error.is_some() || !(is_verdict || is_overloaded) {
         return None;
     }
     if state.cycles.failed > state.infrastructure_failures {
-        let cycle = state.recent_cycles.iter().rfind(|cycle| cycle.outcome == Outcome::Failed);
-        let (reason, message) = cycle.and_then(|cycle| cycle.failure()).unwrap_or((state.reason.clone(), ""));
-        // The message starts with the phase, as in `restart: step order: ...`.
-        let step = message.splitn(3, ": ").take(2).find_map(|part| part.strip_prefix("step ")?.split(' ').next());
-        let group = step.map_or_else(|| reason.to_string(), |step| format!("{reason} in step {step}"));
+        let group = match state.last_failed_cycle().and_then(|cycle| cycle.failure.as_ref()) {
+            Some(Failure { reason, cause, .. }) if let Cause::Step { step, .. } = &**cause => {
+                format!("{reason} in step {step}")
+            }
+            Some(Failure { reason, .. }) => reason.to_string(),
+            None => state.reason.to_string(),
+        };
         return Some((group, state.cycles.succeeded));
     }
     if state.infrastructure_failures > 0 {

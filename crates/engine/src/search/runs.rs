@@ -41,7 +41,7 @@ impl<'a> SearchMachine<'a> {
             }
             match observed.map(|it| it.state.as_deref()) {
                 Some(Some(state)) => outcome::record(&mut run, state, question, &self.status.checks),
-                None if run.created => outcome::skip(&mut run, "the run was deleted"),
+                None if run.created => outcome::skip(&mut run, Reason::Deleted, "the run was deleted"),
                 _ => {}
             }
             if let Some(outcome) = run.outcome {
@@ -66,7 +66,7 @@ impl<'a> SearchMachine<'a> {
         // The error with which a run can't be created must remain visible until the other run of its pair has finished.
         if active.is_empty() {
             let missing = self.status.runs.iter_mut().filter(|run| run.outcome.is_none());
-            missing.for_each(|run| outcome::skip(run, "the search ended before the run was created"));
+            missing.for_each(|run| outcome::skip(run, Reason::Aborted, "the search ended before the run was created"));
         }
     }
 

@@ -9,7 +9,7 @@ use crate::faults;
 use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
     Reason, RunState,
-    checkpoint::{CheckResult, Outcome, RunPhase},
+    checkpoint::{Cause, CheckResult, Outcome, RunPhase},
     records::SuccessRate,
     spec::criteria::EarlyStop,
 };
@@ -68,8 +68,15 @@ pub(super) fn update_success_rate(plan: &Plan, status: &mut RunState) {
     status.success_rate = status.success.map_or_else(String::new, describe);
 }
 
-/// Evaluates the criteria of a run. Returns the reason and the message of the verdict.
-pub(super) fn evaluate(plan: &Plan, status: &RunState) -> (Reason, String) {
+/// Result of the criteria of a run.
+pub(super) struct Conclusion {
+    pub reason: Reason,
+    pub message: String,
+    pub cause: Cause,
+}
+
+/// Evaluates the criteria of a run.
+pub(super) fn evaluate(plan: &Plan, status: &RunState) -> Conclusion {
     let (reason, message) = evaluate_criteria(plan, status);
     // Errors of the environment say nothing about the system, but a check of its successful cycles does.
     let has_failed_check = status.check_results().iter().any(|it| it.status.outcome == Outcome::Failed);
@@ -112,7 +119,7 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> (Reason, String) {
 }
 
 /// Combines the verdict on the cycles with the results of the checks. The worse one counts, and comes first in the message.
-fn apply_checks(reason: Reason, message: String, status: &RunState) -> (Reason, String) {
+fn apply_checks(reason: Reason, message: String, status: &RunState) -> Conclusion {
     let results = status.check_results();
     let with = |outcome| results.iter().filter(|it| it.status.outcome == outcome).collect::<Vec<_>>();
     let (failed, inconclusive) = (with(Outcome::Failed), with(Outcome::Inconclusive));
@@ -124,16 +131,30 @@ fn apply_checks(reason: Reason, message: String, status: &RunState) -> (Reason, 
         if accepted.is_empty() { String::new() } else { format!(" (accepted regressions: {})", accepted.join(", ")) };
     let counts = format!("{} of {} checks succeeded{accepted}", with(Outcome::Succeeded).len(), results.len());
     let undecided = inconclusive.iter().find(|it| !checks::lacks_baseline(&it.evidence, status));
-    let (reason, cause) = match (&reason, failed.first(), undecided, inconclusive.first()) {
-        _ if results.is_empty() => return (reason, message),
-        (Reason::CriteriaMet | Reason::Inconclusive, Some(check), ..) => {
-            (Reason::CriteriaNotMet, explain(check, "failed"))
-        }
-        (Reason::CriteriaMet, _, Some(check), _) => (Reason::Inconclusive, explain(check, "is inconclusive")),
-        (Reason::CriteriaMet, .., Some(check)) => (Reason::NoBaseline, explain(check, "is inconclusive")),
-        _ => return (reason, format!("{message}; {counts}")),
+    let first_comes = |reason, explanation: String, cause| Conclusion {
+        reason,
+        message: format!("{explanation}; {counts}; {message}"),
+        cause,
     };
-    (reason, format!("{cause}; {counts}; {message}"))
+    match (&reason, failed.first(), undecided, inconclusive.first()) {
+        (Reason::CriteriaMet | Reason::Inconclusive, Some(check), ..) => first_comes(
+            Reason::CriteriaNotMet,
+            explain(check, "failed"),
+            Cause::Check { check: check.status.name.clone() },
+        ),
+        (Reason::CriteriaMet, _, Some(check), _) => {
+            first_comes(Reason::Inconclusive, explain(check, "is inconclusive"), Cause::Other)
+        }
+        (Reason::CriteriaMet, .., Some(check)) => {
+            first_comes(Reason::NoBaseline, explain(check, "is inconclusive"), Cause::Other)
+        }
+        _ => {
+            let have_cycles_failed = matches!(reason, Reason::CriteriaNotMet | Reason::InfrastructureError);
+            let cause = if have_cycles_failed { last_cause(status) } else { Cause::Other };
+            let message = if results.is_empty() { message } else { format!("{message}; {counts}") };
+            Conclusion { reason, message, cause }
+        }
+    }
 }
 
 fn evaluate_criteria(plan: &Plan, status: &RunState) -> (Reason, String) {
@@ -179,15 +200,16 @@ fn evaluate_criteria(plan: &Plan, status: &RunState) -> (Reason, String) {
 }
 
 /// Evaluates the criteria before the last cycle. Returns `None` if the run must continue.
-pub(super) fn evaluate_early(plan: &Plan, status: &RunState) -> Option<(Reason, String)> {
+pub(super) fn evaluate_early(plan: &Plan, status: &RunState) -> Option<Conclusion> {
     if trials(status) == 0 {
         return None;
     }
     let is_settled = plan.criteria.early_stop != EarlyStop::Never
         && (checks::has_final_failure(plan, status) || is_settled_by_cycles(plan, status));
     is_settled.then(|| {
-        let (reason, message) = evaluate(plan, status);
-        (reason, format!("{message}; ended early, because the verdict is settled"))
+        let mut conclusion = evaluate(plan, status);
+        conclusion.message.push_str("; ended early, because the verdict is settled");
+        conclusion
     })
 }
 
@@ -252,8 +274,13 @@ fn interval(plan: &Plan, passed: u64, trials: u64, confidence: f64) -> Option<In
 
 /// Describes the latest failed cycle in the status as the end of a message.
 pub(super) fn describe_last_failure(status: &RunState) -> String {
-    let last = status.recent_cycles.iter().rev().find(|cycle| cycle.outcome == Outcome::Failed);
-    last.map_or_else(String::new, |cycle| format!("; cycle {}: {}", cycle.number, cycle.reason))
+    status.last_failed_cycle().map_or_else(String::new, |cycle| format!("; cycle {}: {}", cycle.number, cycle.reason))
+}
+
+/// Returns the cause of that cycle's failure.
+pub(super) fn last_cause(status: &RunState) -> Cause {
+    let failure = status.last_failed_cycle().and_then(|cycle| cycle.failure.as_ref());
+    failure.map_or(Cause::Other, |failure| (*failure.cause).clone())
 }
 
 /// Phase, reason and message of a finished run.

@@ -50,7 +50,7 @@ pub(crate) struct ClusterOptions {
 pub(super) enum Command {
     #[command(flatten)]
     Cluster(ClusterCommand),
-    /// Validate manifests of soak.dev without a cluster. To also check permissions and other objects, use `kubectl apply --dry-run=server`.
+    /// Validate manifests of soak.dev without a cluster. To also check permissions and other objects, create the run with `dryRun: true`.
     Validate {
         /// YAML or JSON files, directories with such files, or - for standard input.
         #[arg(required_unless_present = "filename")]

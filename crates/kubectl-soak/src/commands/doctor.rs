@@ -12,7 +12,10 @@ use k8s_openapi::api::{
     authorization::v1::SubjectAccessReview,
     core::v1::{Node, Pod, PodSpec, ResourceQuota},
 };
-use kube::{Api, ResourceExt, api::{ObjectMeta, PostParams}};
+use kube::{
+    Api, ResourceExt,
+    api::{ObjectMeta, PostParams},
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -32,7 +35,7 @@ use crate::{
 };
 use soak_api::{
     ConditionStatus, Reason, SoakRun, SoakRunSpec, SoakSchedule,
-    checkpoint::RunPhase,
+    checkpoint::{Failure, RunPhase},
     names::{GROUP, condition_type, label},
     status::condition,
 };
@@ -427,10 +430,10 @@ fn diagnose_run(run: &SoakRun) -> Option<Finding> {
         return Some(Finding::with_reason(&format!("{name}, step {}", step.name), &step.reason, &step.message));
     }
     if let Some(cycle) = status.recent_cycles.last()
-        && let Some((reason, message)) = cycle.failure()
-        && (START_FAILURES.contains(&reason) || reason == Reason::Starting)
+        && let Some(Failure { reason, message, .. }) = &cycle.failure
+        && (START_FAILURES.contains(reason) || *reason == Reason::Starting)
     {
-        return Some(Finding::with_reason(&format!("{name}, cycle {}", cycle.number), &reason, message));
+        return Some(Finding::with_reason(&format!("{name}, cycle {}", cycle.number), reason, message));
     }
     let stalled = condition::find(&status.conditions, condition_type::STALLED);
     let is_blocked = if status.phase.is_final() {

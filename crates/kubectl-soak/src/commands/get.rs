@@ -528,6 +528,7 @@ mod tests {
             progress: "7/10".into(),
             cycles: CycleCounts { completed: 7, succeeded: 6, failed: 1, ..CycleCounts::default() },
             recent_cycles: vec![CycleSummary {
+                failure: None,
                 number: 7,
                 outcome: Outcome::Failed,
                 reason: "Timeout: too slow".into(),

@@ -329,6 +329,7 @@ mod tests {
         .unwrap();
         let record = record();
         let cycle = CycleSummary {
+            failure: None,
             number: record.cycle,
             outcome: Outcome::Failed,
             reason: String::new(),

@@ -167,11 +167,7 @@ fn check_schedule(object: &Value, templates: &Templates) -> Vec<PlanError> {
         Ok(parsed) if parsed.next(clock::now()).is_some() => {}
         Ok(_) => problems
             .push(PlanError::new("spec.schedule", "the schedule never matches a date; check the day of the month")),
-        Err(error) => {
-            let error = error.to_string();
-            let (path, problem) = error.split_once(": ").unwrap_or(("spec.schedule", &error));
-            problems.push(PlanError::new(path, problem));
-        }
+        Err(error) => problems.push(error),
     }
     let run = schedule.run(&schedule.run_name(clock::now()), None);
     problems.extend(

@@ -92,7 +92,7 @@ fn check(workload: &Workload, shape: &Shape) -> Result<(), String> {
         return Err(format!("--duration: must be at least {MIN_DURATION}"));
     }
     if let Some(Err(error)) = shape.schedule.as_deref().map(|schedule| CronSchedule::parse(schedule, None)) {
-        return Err(error.to_string().replacen("spec.schedule", "--schedule", 1));
+        return Err(format!("--schedule: {}", error.problem));
     }
     if workload.replicas() == 0 {
         return Err(format!("{} {} has no pods; scale it up first", workload.kind, workload.name));

@@ -6,7 +6,7 @@ use super::{
 };
 use soak_api::{
     Reason,
-    checkpoint::{CheckResult, Evidence, Outcome, RunPhase, SectionKind},
+    checkpoint::{Cause, CheckResult, Evidence, Outcome, RunPhase, SectionKind},
     records::{CycleRecord, LoadRecord, MatchedLine, MonitorRecord},
     spec::criteria::Statistic,
     text,
@@ -43,10 +43,7 @@ pub(super) fn problems<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<Probl
             subject: Subject::Group(group, sections),
         }
     });
-    // The verdict names a check only if the cycles have met their criteria.
-    let is_named =
-        |check: &CheckResult| report.verdict.message.starts_with(&format!("check {} failed", check.status.name));
-    let are_cycles_tolerated = report.checks.iter().any(is_named);
+    let are_cycles_tolerated = matches!(report.verdict.cause, Cause::Check { .. });
     let mut all: Vec<Problem<'_>> = checks.chain(groups).collect();
     all.sort_by_key(|problem| match problem.subject {
         Subject::Group(FailureGroup { section: SectionKind::Setup, .. }, _) => 0,
@@ -223,11 +220,7 @@ fn describe_group(report: &Report, run: &RunRecords, group: &FailureGroup, secti
         );
     }
     let cycles = describe_cycles(report, run, group, sections);
-    let alert = sections
-        .iter()
-        .rev()
-        .filter(|_| group.reason == Reason::AlertFiring.as_str())
-        .find_map(|it| describe_alert(run, it, &group.message));
+    let alert = sections.iter().rev().find_map(|it| describe_alert(run, it, &group.cause));
     match alert {
         Some(alert) => format!("{alert}, and the run failed in {cycles}"),
         None => format!("{} failed in {cycles}: {message}", step.unwrap_or_else(|| "the run".into())),
@@ -235,8 +228,8 @@ fn describe_group(report: &Report, run: &RunRecords, group: &FailureGroup, secti
 }
 
 /// Describes the alert that has failed a cycle, if it is about the log or the health of a pod. A line explains more than the crash after it.
-fn describe_alert(run: &RunRecords, cycle: &CycleRecord, message: &str) -> Option<String> {
-    let alert = cycle.alerts.iter().find(|it| message.starts_with(&format!("Alert {}/{} ", it.monitor, it.alert)))?;
+fn describe_alert(run: &RunRecords, cycle: &CycleRecord, cause: &Cause) -> Option<String> {
+    let alert = cycle.alerts.iter().find(|it| cause.is_alert(&it.monitor, &it.alert))?;
     let kind = cycle.monitors.iter().find(|it| it.name == alert.monitor)?.kind.as_str();
     let logs =
         cycle.monitors.iter().find(|it| !it.lines.is_empty() && (kind == "podHealth" || it.name == alert.monitor));

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use soak_api::{
-    checkpoint::{CheckResult, CycleCounts, Outcome, SectionKind},
+    checkpoint::{Cause, CheckResult, CycleCounts, Outcome, SectionKind},
     records::{
         AlertRecord, Environment, FaultCounts, FaultImpact, LoadRecord, Provenance, RunRef, SuccessRate, Verdict,
     },
@@ -206,6 +206,9 @@ pub struct FailureGroup {
     pub reason: String,
     /// Message of the latest failure.
     pub message: String,
+    /// Part of the run that has failed.
+    #[serde(default)]
+    pub cause: Cause,
     /// Name of the injection during whose fault or recovery the failures occurred.
     pub injection: Option<String>,
     /// Number of failures in the stored records.

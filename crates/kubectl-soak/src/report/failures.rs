@@ -13,7 +13,7 @@ use super::{
 use soak_analysis::{Association, Failures, associations};
 use soak_api::{
     Reason,
-    checkpoint::{Outcome, PreviousAttempt, SectionKind, StepState},
+    checkpoint::{Cause, Outcome, PreviousAttempt, SectionKind, StepState},
     records::{ArtifactRecord, CycleRecord, StepRecord},
     text,
 };
@@ -63,6 +63,7 @@ fn tolerated_failures(record: &CycleRecord, phase: &str, step: &StepRecord) -> V
         section: record.section,
         phase: phase.to_owned(),
         step: step.name.clone(),
+        cause: Cause::Step { phase: phase.to_owned(), step: step.name.clone() },
         attempts: step.attempts,
         ..FailureGroup::default()
     };
@@ -155,6 +156,7 @@ fn describe_failure(record: &CycleRecord) -> FailureGroup {
         phase: phase.to_owned(),
         reason: failure.reason.to_string(),
         message: failure.message,
+        cause: *failure.cause,
         started_at: Some(record.started_at),
         exit_code: failure.exit_code,
         ..FailureGroup::default()
@@ -167,6 +169,7 @@ fn describe_failure(record: &CycleRecord) -> FailureGroup {
 
 fn add_step(group: &mut FailureGroup, step: &StepRecord) {
     group.step.clone_from(&step.name);
+    group.cause = Cause::Step { phase: group.phase.clone(), step: step.name.clone() };
     for (to, from) in [(&mut group.reason, step.reason.as_str()), (&mut group.message, &step.message)] {
         if !from.is_empty() {
             from.clone_into(to);

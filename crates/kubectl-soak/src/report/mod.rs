@@ -153,6 +153,7 @@ fn verdict(run: &RunRecords) -> Verdict {
             phase: RunPhase::Running,
             reason: "Running".into(),
             message: "The run attempt has not finished, or its summary was deleted".into(),
+            ..Verdict::default()
         },
         |summary| Verdict {
             message: soak_api::text::without_colors(&summary.verdict.message),

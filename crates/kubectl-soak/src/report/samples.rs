@@ -192,7 +192,7 @@ fn fail(cycle: &mut CycleRecord, number: u32) {
         ("ExitCode", format!("exit code 3: <b>lost & found</b> {number} writes"))
     };
     let failure =
-        Failure { reason: reason.into(), message, transient: false, exit_code: Some(3), class: None, injection: None };
+        Failure { reason: reason.into(), message, exit_code: Some(3), ..Failure::default() };
     let phase = &mut cycle.phases[2];
     phase.outcome = Outcome::Failed;
     phase.failure = Some(failure.clone());
@@ -237,6 +237,7 @@ fn summary(run: &RunRef, cycles: &[CycleRecord], end: f64) -> SummaryRecord {
             phase,
             reason: reason.into(),
             message: format!("{passed} of {completed} cycles succeeded; the required success rate is 0.99"),
+            ..Verdict::default()
         },
         started_at: Some(time_at(0.0)),
         finished_at: Some(time_at(end)),

@@ -112,7 +112,8 @@ mod tests {
         let mut status = RunState { attempt: 1, ..RunState::default() };
         assert!(is_newer_than_status(&status, 1, Some(1)));
         let (reason, message, at) = Default::default();
-        status.termination = Some(soak_api::checkpoint::Termination { reason, message, at });
+        status.termination =
+            Some(soak_api::checkpoint::Termination { reason, message, cause: soak_api::checkpoint::Cause::Other, at });
         assert!(!is_newer_than_status(&status, 1, Some(1)));
         assert!(is_newer_than_status(&status, 2, Some(1)));
     }

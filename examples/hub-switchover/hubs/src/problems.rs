@@ -1,4 +1,4 @@
-//! Transient problems of passive restores, as a team met them in 7 of 46 switchovers on real hubs.
+//! Transient problems of passive restores, which occurred in 7 of 46 switchovers on real hubs.
 
 use serde_json::{Value, json};
 

@@ -48,7 +48,7 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
     let since = status.recent_cycles.last().map(|cycle| cycle.started_at).or(status.started_at).unwrap_or(finished_at);
     let evidence = evidence::collect(task_ctx, phase == checkpoint::RunPhase::Failed, since, &mut monitors).await;
     let record = SummaryRecord {
-        verdict: Verdict { phase, reason, message },
+        verdict: Verdict { phase, reason, message, cause: status.cause() },
         finished_at: Some(finished_at),
         seconds: status.started_at.map(|started| (finished_at - started).as_seconds_f64().max(0.0)),
         success_rate: figures.success(),
@@ -130,7 +130,11 @@ fn setup_summary(status: &RunState) -> Option<SectionSummary> {
         return Some(SectionSummary { outcome: checkpoint::Outcome::Succeeded, failure: None });
     }
     let termination = status.termination.as_ref().filter(|termination| termination.reason == Reason::SetupFailed)?;
-    let failure =
-        Failure { reason: termination.reason.clone(), message: termination.message.clone(), ..Failure::default() };
+    let failure = Failure {
+        reason: termination.reason.clone(),
+        message: termination.message.clone(),
+        cause: status.cause().into(),
+        ..Failure::default()
+    };
     Some(SectionSummary { outcome: checkpoint::Outcome::Failed, failure: Some(failure) })
 }

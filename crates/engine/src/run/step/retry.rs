@@ -67,7 +67,7 @@ pub(crate) fn failure_from_status(step: &StepStatus) -> Failure {
         transient: step.transient.unwrap_or(false),
         exit_code: step.exit_code,
         class: step.class,
-        injection: None,
+        ..Failure::default()
     }
 }
 

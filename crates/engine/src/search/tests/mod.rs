@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 
 use super::*;
 use soak_api::{
-    checkpoint::{CheckResult, CheckStatus, ChecksState, CycleCounts, CycleSummary, Evidence, Outcome, RunPhase},
+    checkpoint::{
+        Cause, CheckResult, CheckStatus, ChecksState, CycleCounts, CycleSummary, Evidence, Failure, Outcome, RunPhase,
+    },
     status::search::{Answer, RunOutcome, SearchCheck},
 };
 
@@ -22,7 +24,12 @@ fn failed_in(step: &str) -> RunState {
     let cycle = CycleSummary {
         number: 1,
         outcome: Outcome::Failed,
-        reason: format!("NonZeroExit: buy: step {step}: exit code 1"),
+        reason: "any wording".into(),
+        failure: Some(Failure {
+            reason: Reason::NonZeroExit,
+            cause: Cause::Step { phase: "buy".into(), step: step.into() }.into(),
+            ..Failure::default()
+        }),
         started_at: DateTime::UNIX_EPOCH,
         duration_milliseconds: 1,
         digest: String::new(),

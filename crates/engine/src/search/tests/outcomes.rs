@@ -1,7 +1,7 @@
 //! Results of runs that count, and of those that are skipped.
 
 use super::*;
-use soak_api::status::search::SearchRun;
+use soak_api::{checkpoint::Termination, status::search::SearchRun};
 
 fn record(spec: Value, state: &RunState) -> SearchRun {
     let (world, mut run) = (World::new(spec), SearchRun::default());
@@ -12,12 +12,14 @@ fn record(spec: Value, state: &RunState) -> SearchRun {
 #[test]
 fn only_failure_of_system_counts() {
     let failed = |reason| ended(RunPhase::Failed, reason);
-    let overloaded = format!("load a: 60 % of the recent requests failed, {}", crate::loads::STOPPED_BY_FAILURES);
+    let cause = Cause::FailedRequests { load: "a".into() };
+    let overloaded =
+        Termination { reason: Reason::LoadFailed, message: String::new(), cause, at: DateTime::UNIX_EPOCH };
     let cases = vec![
         (failed_in("group/a"), Some("NonZeroExit in step group/a")),
         (with_check(failed(Reason::CriteriaNotMet), Outcome::Failed, 2.0), Some("check p99")),
         (failed(Reason::AlertFiring), Some("AlertFiring")),
-        (RunState { message: overloaded, ..failed(Reason::LoadFailed) }, Some("LoadFailed")),
+        (RunState { termination: Some(overloaded), ..failed(Reason::LoadFailed) }, Some("LoadFailed")),
         (RunState { infrastructure_failures: 1, ..failed_in("order") }, None),
         (failed(Reason::LoadFailed), None),
         (failed(Reason::SetupFailed), None),

@@ -81,8 +81,7 @@ fn draw_cycles(run: &RunRecords, sections: &[&CycleRecord], names: &[&str]) -> (
 
 fn failure_time(group: &FailureGroup, section: &CycleRecord) -> Option<DateTime<Utc>> {
     let mut steps = section.phases.iter().filter(|phase| phase.name == group.phase).flat_map(|phase| &phase.steps);
-    let alert =
-        section.alerts.iter().find(|it| group.message.starts_with(&format!("Alert {}/{} ", it.monitor, it.alert)));
+    let alert = section.alerts.iter().find(|it| group.cause.is_alert(&it.monitor, &it.alert));
     alert.map(|it| it.since).or_else(|| steps.find(|step| step.name == group.step)?.finished_at).or(section.finished_at)
 }
 
