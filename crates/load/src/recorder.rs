@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick};
+use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick, TimeSpan};
 
 /// Reason why a request has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,19 +80,19 @@ impl Recorder {
         if let Some(tally) = tick.requests.get_mut(name) {
             tally.record(latency, cause);
         } else {
-            let name = cut(name, Tick::MAX_NAME_BYTES);
+            let name = Tick::cut_name(name);
             if names.len() < MAX_NAMES {
                 names.insert(name.to_owned());
             }
             let name = if names.contains(name) { name } else { OTHER };
             tick.requests.entry(name.to_owned()).or_default().record(latency, cause);
         }
-        tick.totals.0 += 1;
+        tick.totals.requests += 1;
         if let Some(Failure { message, .. }) = failure {
             let now = self.now();
-            tick.totals.1 += 1;
-            tick.failing = Some((tick.failing.map_or(now, |(first, _)| first), now));
-            tick.error.get_or_insert_with(|| cut(&format!("{name}: {message}"), Tick::MAX_MESSAGE_BYTES).to_owned());
+            tick.totals.failures += 1;
+            tick.failing = Some(TimeSpan { first: tick.failing.map_or(now, |span| span.first), last: now });
+            tick.error.get_or_insert_with(|| Tick::cut_message(&format!("{name}: {message}")));
         }
     }
 
@@ -109,7 +109,7 @@ impl Recorder {
     /// Reports the last tick, and returns its end.
     pub fn finish(&self, end: End) -> End {
         let end = match end {
-            End::Failed(message) => End::Failed(cut(&message, Tick::MAX_MESSAGE_BYTES).to_owned()),
+            End::Failed(message) => End::Failed(Tick::cut_message(&message)),
             other => other,
         };
         self.start();
@@ -143,11 +143,6 @@ pub(crate) fn milliseconds_since_1970() -> i64 {
     SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| i64::try_from(time.as_millis()).unwrap_or_default())
 }
 
-/// Returns the start of a string with at most `bytes` bytes.
-pub(crate) fn cut(text: &str, bytes: usize) -> &str {
-    &text[..text.floor_char_boundary(bytes)]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -162,6 +157,6 @@ mod tests {
         recorder.finish(End::Failed("é".repeat(9_000)));
         let tick = last.borrow();
         assert!(tick.is_valid() && tick.requests["checked"].failures == 1);
-        assert_eq!((tick.requests[OTHER].requests, tick.total().requests, tick.totals), (69, 101, (101, 1)));
+        assert_eq!((tick.requests[OTHER].requests, tick.total().requests, tick.totals), (69, 101, [101, 1].into()));
     }
 }

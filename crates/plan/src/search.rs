@@ -10,7 +10,7 @@ use soak_api::{
     spec::{
         fields::check_run,
         soakrun::RunInjection,
-        soaksearch::{MAX_CHECKS, Question, select},
+        soaksearch::{FaultSet, MAX_CHECKS, Question},
         soaktemplate::{SoakTemplateSpec, TemplateParameter},
     },
     status::search::SearchCheck,
@@ -195,7 +195,7 @@ impl SearchPlan {
         match question {
             Question::FirstBad(it) => set_parameter(fields, &it.parameter, &value),
             Question::MinimalFaults(_) if self.all_injections.is_empty() => {}
-            Question::MinimalFaults(_) => fields["injections"] = json!(self.injections_of(candidate)),
+            Question::MinimalFaults(_) => fields["injections"] = json!(self.injections_of(FaultSet(candidate))),
             Question::Capacity(it) => set_parameter(fields, &it.parameter, &value),
             Question::Comparison(it) => {
                 set_parameter(fields, &it.parameter, &value);
@@ -210,8 +210,8 @@ impl SearchPlan {
     }
 
     /// Returns all injections. Those that are off keep their entry, because expressions and checks can refer to them.
-    fn injections_of(&self, candidate: u32) -> Vec<RunInjection> {
-        let off = select(!candidate, &self.injections);
+    fn injections_of(&self, active: FaultSet) -> Vec<RunInjection> {
+        let off = active.complement().select(&self.injections);
         let mut all = self.all_injections.clone();
         all.iter_mut().filter(|it| off.contains(&it.name)).for_each(|it| it.when = Some("false".into()));
         all

@@ -211,7 +211,7 @@ fn fault_entries<'a>(attempt: Attempt<'a>, outputs: &'a BTreeMap<String, OutputV
 fn sample_entries<'a>(record: &'a MonitorRecord, start: DateTime<Utc>) -> Vec<Entry<'a>> {
     let mut entries = Vec::new();
     let mut add = |pod: &'a str, resource: &'a str, buckets: &[BucketRecord]| {
-        for &(milliseconds, count, min, mean, max) in buckets {
+        for &BucketRecord { start: milliseconds, count, min, mean, max } in buckets {
             // The first time interval can start before the section.
             let time = DateTime::from_timestamp_millis(milliseconds).map(|time| time.max(start));
             entries.push((time, Event::Sample(Sample { monitor: &record.name, pod, resource, count, min, mean, max })));
@@ -279,7 +279,7 @@ mod tests {
     }
 
     fn monitor(name: String, samples: usize) -> MonitorRecord {
-        let buckets = vec![(at(5).timestamp_millis(), 2, 0.1, 0.2, 0.3); samples];
+        let buckets = vec![(at(5).timestamp_millis(), 2, 0.1, 0.2, 0.3).into(); samples];
         MonitorRecord { name, buckets, ..MonitorRecord::default() }
     }
 

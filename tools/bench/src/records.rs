@@ -235,7 +235,7 @@ fn monitor(monitor: u16, end: i64) -> MonitorRecord {
         samples: u64::from(BUCKETS) * 5,
         fired: 0,
         width_milliseconds: width.unsigned_abs(),
-        buckets: (0..BUCKETS).map(bucket).collect(),
+        buckets: (0..BUCKETS).map(bucket).map(Into::into).collect(),
         ..MonitorRecord::default()
     }
 }

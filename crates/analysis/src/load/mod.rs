@@ -14,7 +14,7 @@ mod timeline;
 pub use histogram::Histogram;
 pub use tally::{MAX_NAMES, OTHER, Tally, cause};
 pub use threshold::{Judgment, MAX_THRESHOLDS, Threshold};
-pub use tick::{End, Tick};
+pub use tick::{End, Tick, TimeSpan, Totals};
 pub use timeline::{Point, Timeline};
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -20,9 +20,8 @@ pub struct Tick {
     /// Requests by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub requests: BTreeMap<String, Tally>,
-    /// Number of requests and of failed ones since the worker started. They keep the counts complete if the node rotates the log before the
-    /// operator has read it.
-    pub totals: (u64, u64),
+    /// Requests since the worker started. They keep the counts complete if the node rotates the log before the operator has read it.
+    pub totals: Totals,
     /// Number of requests, or of iterations of a script, that were started.
     #[serde(skip_serializing_if = "is_default")]
     pub started: u64,
@@ -33,7 +32,7 @@ pub struct Tick {
     #[serde(skip_serializing_if = "is_default")]
     pub late: u64,
     /// Times of the first and the last failure.
-    pub failing: Option<(i64, i64)>,
+    pub failing: Option<TimeSpan>,
     /// Description of the first failure.
     pub error: Option<String>,
     /// Whether the script has failed, and has not started again yet.
@@ -44,6 +43,55 @@ pub struct Tick {
     pub thresholds: BTreeMap<String, Threshold>,
     /// Set in the last tick.
     pub end: Option<End>,
+}
+
+/// Number of requests. It is stored as a list of both fields.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "[u64; 2]", into = "[u64; 2]")]
+pub struct Totals {
+    /// Number of requests, including failed ones.
+    pub requests: u64,
+    pub failures: u64,
+}
+
+impl From<[u64; 2]> for Totals {
+    fn from([requests, failures]: [u64; 2]) -> Self {
+        Self { requests, failures }
+    }
+}
+
+impl From<Totals> for [u64; 2] {
+    fn from(Totals { requests, failures }: Totals) -> Self {
+        [requests, failures]
+    }
+}
+
+/// Times of the first and the last event, in milliseconds since 1970. It is stored as a list of both fields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "[i64; 2]", into = "[i64; 2]")]
+pub struct TimeSpan {
+    pub first: i64,
+    pub last: i64,
+}
+
+impl TimeSpan {
+    /// Returns the shortest span that contains both.
+    #[must_use]
+    pub fn join(self, other: Self) -> Self {
+        Self { first: self.first.min(other.first), last: self.last.max(other.last) }
+    }
+}
+
+impl From<[i64; 2]> for TimeSpan {
+    fn from([first, last]: [i64; 2]) -> Self {
+        Self { first, last }
+    }
+}
+
+impl From<TimeSpan> for [i64; 2] {
+    fn from(TimeSpan { first, last }: TimeSpan) -> Self {
+        [first, last]
+    }
 }
 
 /// Reason why a worker exits.
@@ -67,6 +115,16 @@ impl Tick {
     /// Latest time that a tick can have, which is in the year 2248.
     const MAX_TIME: i64 = 1 << 43;
 
+    /// Returns the start of a name that fits into a tick.
+    pub fn cut_name(name: &str) -> &str {
+        &name[..name.floor_char_boundary(Self::MAX_NAME_BYTES)]
+    }
+
+    /// Returns the start of a message that fits into a tick.
+    pub fn cut_message(message: &str) -> String {
+        message[..message.floor_char_boundary(Self::MAX_MESSAGE_BYTES)].to_owned()
+    }
+
     /// Returns the sum of all requests.
     pub fn total(&self) -> Tally {
         Tally::sum(self.requests.values())
@@ -86,5 +144,19 @@ impl Tick {
             && self.error.iter().chain(failure).all(|message| message.len() <= Self::MAX_MESSAGE_BYTES)
             && times.all(|time| (0..Self::MAX_TIME).contains(&time))
             && self.from <= self.until
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn released_tick_keeps_its_form() {
+        let text = r#"{"number":1,"from":2,"until":5,"totals":[9,1],"failing":[3,4]}"#;
+        let tick: Tick = serde_json::from_str(text).unwrap();
+        assert_eq!(tick.totals, Totals { requests: 9, failures: 1 });
+        assert_eq!(tick.failing, Some(TimeSpan { first: 3, last: 4 }));
+        assert_eq!(serde_json::to_string(&tick).unwrap(), text);
     }
 }

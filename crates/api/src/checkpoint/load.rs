@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Failure, SectionKind};
 use crate::format;
-use soak_analysis::load::{OTHER, Tally, Threshold, Timeline};
+use soak_analysis::load::{OTHER, Tally, Threshold, TimeSpan, Timeline, Totals};
 
 /// Maximum number of faults in a section for which the effect on a load is measured.
 pub const MAX_FAULT_WINDOWS: usize = 64;
@@ -104,9 +104,9 @@ pub struct Worker {
     /// Number of the last tick that the results include. It is stored together with them, so no tick counts twice.
     #[serde(default)]
     pub last_tick: u64,
-    /// Numbers of requests and of failed ones up to that tick.
+    /// Requests up to that tick.
     #[serde(default)]
-    pub totals: (u64, u64),
+    pub totals: Totals,
     /// Time at which the operator started to stop the worker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop_requested_at: Option<DateTime<Utc>>,
@@ -128,12 +128,36 @@ pub struct Slot {
     pub is_done: bool,
 }
 
+/// Attempt of a `load` step. It is stored as a list of its fields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(SectionKind, u32, u32)", into = "(SectionKind, u32, u32)")]
+pub struct LoadAttempt {
+    /// Kind of the section.
+    pub section: SectionKind,
+    /// Number of the cycle. Zero for the setup and the cleanup.
+    pub cycle: u32,
+    /// Number of the step attempt.
+    pub attempt: u32,
+}
+
+impl From<(SectionKind, u32, u32)> for LoadAttempt {
+    fn from((section, cycle, attempt): (SectionKind, u32, u32)) -> Self {
+        Self { section, cycle, attempt }
+    }
+}
+
+impl From<LoadAttempt> for (SectionKind, u32, u32) {
+    fn from(LoadAttempt { section, cycle, attempt }: LoadAttempt) -> Self {
+        (section, cycle, attempt)
+    }
+}
+
 /// Time in which a load is requested: all cycles of a run, or one attempt of a `load` step.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Activation {
-    /// Section, cycle and attempt of the step. Unset for a load in `spec.loads`.
-    pub step: Option<(SectionKind, u32, u32)>,
+    /// Attempt of the step. Unset for a load in `spec.loads`.
+    pub step: Option<LoadAttempt>,
     /// Parts of the load.
     pub slots: Vec<Slot>,
     /// Time at which the operator started the workers, at first or after a suspension.
@@ -180,7 +204,7 @@ pub struct FaultWindow {
     /// Requests after the step.
     pub after: Tally,
     /// Times of the first and the last failure during or after the step.
-    pub failing: Option<(i64, i64)>,
+    pub failing: Option<TimeSpan>,
 }
 
 /// State of a load. Its size depends on neither the rate nor the time.

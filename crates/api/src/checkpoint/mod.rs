@@ -31,10 +31,12 @@ mod results;
 mod section;
 
 pub use cause::Cause;
-pub use check::{BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, Origin, OutputCycles, ProvisionalSamples};
+pub use check::{
+    BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, Origin, OutputCycles, ProvisionalSamples,
+};
 pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
 pub use encoding::{CheckpointError, LATEST_VERSION};
-pub use load::{Activation, FaultWindow, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, Slot, Worker};
+pub use load::{Activation, FaultWindow, LoadAttempt, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, Slot, Worker};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};
 pub use section::{

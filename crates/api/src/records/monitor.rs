@@ -70,8 +70,36 @@ impl AlertRecord {
     }
 }
 
-/// Samples of a time interval: start in milliseconds since 1970, number of samples, minimum, mean and maximum.
-pub type BucketRecord = (i64, u32, f32, f32, f32);
+/// Samples of a time interval. It is stored as a list of its fields.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(from = "StoredBucket", into = "StoredBucket")]
+#[schemars(inline)]
+pub struct BucketRecord {
+    /// Start of the interval in milliseconds since 1970.
+    pub start: i64,
+    /// Number of samples.
+    pub count: u32,
+    /// Smallest sample.
+    pub min: f32,
+    /// Mean of the samples.
+    pub mean: f32,
+    /// Largest sample.
+    pub max: f32,
+}
+
+type StoredBucket = (i64, u32, f32, f32, f32);
+
+impl From<StoredBucket> for BucketRecord {
+    fn from((start, count, min, mean, max): StoredBucket) -> Self {
+        Self { start, count, min, mean, max }
+    }
+}
+
+impl From<BucketRecord> for StoredBucket {
+    fn from(BucketRecord { start, count, min, mean, max }: BucketRecord) -> Self {
+        (start, count, min, mean, max)
+    }
+}
 
 /// Samples of one resource of a pod, or of one time series.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -86,7 +114,13 @@ pub struct SeriesRecord {
 impl From<&Series> for SeriesRecord {
     fn from(series: &Series) -> Self {
         let width = i64::try_from(series.width()).unwrap_or(i64::MAX);
-        let record = |it: &Bucket| (it.index.saturating_mul(width), it.count, it.min, it.mean, it.max);
+        let record = |&Bucket { index, count, min, mean, max }| BucketRecord {
+            start: index.saturating_mul(width),
+            count,
+            min,
+            mean,
+            max,
+        };
         Self { width_milliseconds: series.width(), buckets: series.buckets().iter().map(record).collect() }
     }
 }

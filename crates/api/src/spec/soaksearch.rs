@@ -184,13 +184,13 @@ const fn default_history() -> u32 {
 /// The question of a search.
 #[derive(Clone, Copy, Debug, strum::IntoStaticStr)]
 pub enum Question<'a> {
-    /// A candidate is the index of a value.
+    /// Which value is the first bad one.
     FirstBad(&'a FirstBad),
-    /// A candidate has one bit for each entry in `status.injections`.
+    /// Which faults a failure needs.
     MinimalFaults(&'a MinimalFaults),
-    /// A candidate is a load.
+    /// Which load is the highest that holds.
     Capacity(&'a Capacity),
-    /// The candidate 0 is the baseline, and 1 is the new version.
+    /// Whether a new version is slower.
     Comparison(&'a Comparison),
 }
 
@@ -214,22 +214,81 @@ impl SoakSearchSpec {
     }
 }
 
-impl Question<'_> {
-    /// Returns the value of the parameter for a candidate, or the names of its faults. `injections` are those in the status.
-    pub fn describe(self, candidate: u32, injections: &[String]) -> String {
-        match self {
-            Self::FirstBad(it) => it.values.get(candidate as usize).cloned().unwrap_or_default(),
-            Self::MinimalFaults(_) if candidate == 0 => "no fault".into(),
-            Self::MinimalFaults(_) => select(candidate, injections).join(" + "),
-            Self::Capacity(_) => candidate.to_string(),
-            Self::Comparison(it) => if candidate == 0 { &it.baseline } else { &it.candidate }.clone(),
+/// Subject of a search run. The status stores it as a number, whose meaning depends on the question.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Candidate {
+    /// Index in `firstBad.values`.
+    Version(usize),
+    /// Faults that are turned on.
+    Faults(FaultSet),
+    /// Value of the parameter in `capacity`.
+    Load(u32),
+    /// Version in `comparison.baseline`.
+    Baseline,
+    /// Version in `comparison.candidate`.
+    Contender,
+}
+
+/// Set of the entries in `status.injections`, with one bit for each, starting with the lowest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FaultSet(pub u32);
+
+impl FaultSet {
+    /// Set without a fault.
+    pub const EMPTY: Self = Self(0);
+
+    /// Returns the set of the first `count` entries, from 1 to 32.
+    pub fn first(count: usize) -> Self {
+        Self((0..u32::BITS).take(count.max(1)).map(|bit| 1 << bit).sum())
+    }
+
+    /// Returns all other entries.
+    #[must_use]
+    pub const fn complement(self) -> Self {
+        Self(!self.0)
+    }
+
+    /// Returns the names of the entries in the set.
+    pub fn select(self, names: &[String]) -> Vec<String> {
+        (0..u32::BITS).zip(names).filter(|(bit, _)| self.0 >> bit & 1 == 1).map(|(_, name)| name.clone()).collect()
+    }
+}
+
+impl From<Candidate> for u32 {
+    fn from(candidate: Candidate) -> Self {
+        match candidate {
+            Candidate::Version(index) => index.try_into().unwrap_or(Self::MAX),
+            Candidate::Faults(FaultSet(bits)) => bits,
+            Candidate::Load(load) => load,
+            Candidate::Baseline => 0,
+            Candidate::Contender => 1,
         }
     }
 }
 
-/// Returns the names whose bits are set in a candidate.
-pub fn select(candidate: u32, names: &[String]) -> Vec<String> {
-    (0..u32::BITS).zip(names).filter(|(bit, _)| candidate >> bit & 1 == 1).map(|(_, name)| name.clone()).collect()
+impl Question<'_> {
+    /// Returns the candidate that a number in the status stands for.
+    pub const fn candidate(self, number: u32) -> Candidate {
+        match self {
+            Self::FirstBad(_) => Candidate::Version(number as usize),
+            Self::MinimalFaults(_) => Candidate::Faults(FaultSet(number)),
+            Self::Capacity(_) => Candidate::Load(number),
+            Self::Comparison(_) if number == 0 => Candidate::Baseline,
+            Self::Comparison(_) => Candidate::Contender,
+        }
+    }
+
+    /// Returns the value of the parameter for the candidate with a number, or the names of its faults. `injections` are those in the status.
+    pub fn describe(self, number: u32, injections: &[String]) -> String {
+        match (self, self.candidate(number)) {
+            (Self::FirstBad(it), Candidate::Version(index)) => it.values.get(index).cloned().unwrap_or_default(),
+            (_, Candidate::Faults(FaultSet::EMPTY)) => "no fault".into(),
+            (_, Candidate::Faults(set)) => set.select(injections).join(" + "),
+            (Self::Comparison(it), Candidate::Baseline) => it.baseline.clone(),
+            (Self::Comparison(it), _) => it.candidate.clone(),
+            _ => number.to_string(),
+        }
+    }
 }
 
 impl SoakSearch {

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, Reason, checkpoint::is_zero, status::condition::unobserved};
+use crate::{Condition, Reason, checkpoint::is_zero, spec::soaksearch::Candidate, status::condition::unobserved};
 
 /// Phase of a search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::IntoStaticStr)]
@@ -86,6 +86,13 @@ pub struct SearchRun {
     /// Values of the checks in `status.checks`, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub values: BTreeMap<String, f64>,
+}
+
+impl SearchRun {
+    /// Returns whether the run has this candidate.
+    pub fn tests(&self, candidate: Candidate) -> bool {
+        self.candidate == u32::from(candidate)
+    }
 }
 
 /// Check whose values a search keeps.

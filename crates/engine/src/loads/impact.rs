@@ -1,7 +1,7 @@
 //! Effect of each fault on the requests of a load.
 
 use super::ticks::RECENT;
-use soak_analysis::load::{Point, Tally};
+use soak_analysis::load::{Point, Tally, TimeSpan};
 use soak_api::{
     RunState,
     checkpoint::{FaultWindow, LoadStatus, MAX_FAULT_WINDOWS, StepStatus},
@@ -31,12 +31,12 @@ pub(super) fn find_faults(plan: &Plan, status: &RunState) -> Vec<Fault> {
 }
 
 /// Adds a tick to the faults that it belongs to. `failing` has the times of its first and last failure.
-pub(super) fn add(load: &mut LoadStatus, faults: &[Fault], tick: &Point, failing: Option<(i64, i64)>) {
+pub(super) fn add(load: &mut LoadStatus, faults: &[Fault], tick: &Point, failing: Option<TimeSpan>) {
     for fault in faults.iter().filter(|fault| fault.from < tick.until) {
         let known = load.faults.iter().position(|it| it.phase == fault.phase && it.step == fault.step);
         let ended_at = fault.until.filter(|until| *until <= tick.from);
         if let Some(ended_at) = ended_at {
-            let last_failure = known.and_then(|index| load.faults[index].failing).map_or(ended_at, |(_, last)| last);
+            let last_failure = known.and_then(|index| load.faults[index].failing).map_or(ended_at, |span| span.last);
             let has_next =
                 faults.iter().any(|next| ended_at <= next.from && fault.from < next.from && next.from < tick.until);
             if has_next || ended_at.max(last_failure) + RECENT <= tick.from {
@@ -55,7 +55,7 @@ pub(super) fn add(load: &mut LoadStatus, faults: &[Fault], tick: &Point, failing
             None => continue,
         };
         if ended_at.is_some() { &mut window.after } else { &mut window.during }.merge(&tick.tally.coarse());
-        window.failing = window.failing.into_iter().chain(failing).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
+        window.failing = window.failing.into_iter().chain(failing).reduce(TimeSpan::join);
     }
 }
 
@@ -64,7 +64,7 @@ pub(super) fn describe(window: &FaultWindow, step: &StepStatus) -> Option<FaultI
     let FaultWindow { phase, step: name, before, during, after, failing } = window;
     let injected_at = step.fault()?.injected_at.timestamp_millis();
     // A deleted pod stops responding before its deletion is confirmed.
-    let failing = failing.map_or(0, |(first, last)| last - first.min(injected_at));
+    let failing = failing.map_or(0, |span| span.last - span.first.min(injected_at));
     Some(FaultImpact {
         phase: phase.clone(),
         step: name.clone(),

@@ -20,7 +20,7 @@ use super::Context;
 use soak_analysis::load::{MAX_NAMES, OTHER, Tally};
 use soak_api::{
     Reason, RunState,
-    checkpoint::{Activation, Cause, LoadResults, LoadStatus, PhaseStatus, Slot, StepState},
+    checkpoint::{Activation, Cause, LoadAttempt, LoadResults, LoadStatus, PhaseStatus, Slot, StepState},
 };
 use soak_expr::Condition;
 use soak_plan::{
@@ -112,7 +112,7 @@ fn advance_load<'a>(
 ) -> Option<Counted<'a>> {
     let step = plan.load_step(&load_plan.name)?;
     let (key, demand) = find_demand(plan, load_plan, status);
-    let attempt = key.as_ref().map(|key| (key.section, key.cycle, key.attempt));
+    let attempt = key.as_ref().map(|key| LoadAttempt { section: key.section, cycle: key.cycle, attempt: key.attempt });
     let index = match status.loads.iter().position(|load| load.name == load_plan.name) {
         Some(index) => index,
         None if demand == Demand::Stop && key.is_none() => return None,
@@ -121,8 +121,9 @@ fn advance_load<'a>(
             status.loads.len() - 1
         }
     };
-    let (faults, free_names, awaited) =
-        (impact::find_faults(plan, status), free_names(plan, status), awaited_time(status));
+    let faults = impact::find_faults(plan, status);
+    let free_names = free_names(plan, status);
+    let awaited = awaited_time(status);
     let load = &mut status.loads[index];
     let new = || Activation {
         step: attempt,
@@ -168,7 +169,7 @@ fn advance_load<'a>(
     if let Some(failure) = failure {
         let load = load_plan.name.clone();
         let message = format!("load {load}: {}", failure.message);
-        let cause = if failure.cause == Cause::Other { Cause::Load { load } } else { failure.cause };
+        let cause = failure.cause.or(Cause::Load { load });
         crate::terminate_for(cause, status, Reason::LoadFailed, &message, context);
     }
     Some(Counted { load: &load_plan.name, results: added, until: counted_until, is_last: is_dropped })

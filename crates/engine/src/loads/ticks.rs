@@ -96,9 +96,11 @@ impl Decision<'_, '_> {
         let point = Point::from(tick);
         // The worker's totals include the ticks that its node has rotated away.
         let missed = |total: u64, counted: u64, current: u64| total.saturating_sub(counted).saturating_sub(current);
-        let requests = missed(tick.totals.0, worker.totals.0, point.tally.requests);
-        let failures = missed(tick.totals.1, worker.totals.1, point.tally.failures).min(requests);
-        (worker.last_tick, worker.totals, worker.heard_at) = (tick.number, tick.totals, self.context.now);
+        let requests = missed(tick.totals.requests, worker.totals.requests, point.tally.requests);
+        let failures = missed(tick.totals.failures, worker.totals.failures, point.tally.failures).min(requests);
+        worker.last_tick = tick.number;
+        worker.totals = tick.totals;
+        worker.heard_at = self.context.now;
         let gap = slot.reported_until.replace(tick.until).map_or(0, |until| tick.from - until);
         self.activation.origin.get_or_insert(tick.from);
         let warm_up = self.plan.warm_up.as_chrono().num_milliseconds();
@@ -152,7 +154,7 @@ impl Decision<'_, '_> {
     }
 
     fn add_failures_to_phase(&mut self, tick: &Tick, failures: u64) {
-        let at = tick.failing.map_or(tick.until, |(first, _)| first);
+        let at = tick.failing.map_or(tick.until, |span| span.first);
         let phase = self.phases.iter().rfind(|phase| phase.first_started_at.timestamp_millis() <= at);
         if let Some(phase) = phase.filter(|_| failures > 0) {
             self.added.add_failures(&phase.name, failures);

@@ -4,6 +4,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{Decision, Demand, ticks::fresh};
 use crate::backoff;
+use soak_analysis::load::Totals;
 use soak_api::{
     Reason,
     checkpoint::{Failure, Worker},
@@ -115,8 +116,13 @@ impl Decision<'_, '_> {
                 && slot.retry_at.is_none_or(|at| self.context.has_reached(at))
             {
                 *started += 1;
-                let worker =
-                    Worker { number: *started, heard_at: now, last_tick: 0, totals: (0, 0), stop_requested_at: None };
+                let worker = Worker {
+                    number: *started,
+                    heard_at: now,
+                    last_tick: 0,
+                    totals: Totals::default(),
+                    stop_requested_at: None,
+                };
                 (slot.worker, slot.retry_at) = (Some(worker), None);
             }
             let Some(worker) = &mut slot.worker else {

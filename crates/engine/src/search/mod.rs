@@ -19,7 +19,7 @@ use crate::{Decision, schedule::Problem};
 use answers::{Analysis, Next};
 use soak_api::{
     Reason, RunState, SoakSearch,
-    spec::soaksearch::Question,
+    spec::soaksearch::{Candidate, Question},
     status::search::{SearchPhase, SoakSearchStatus},
 };
 use soak_plan::{ObjectEvent, ObjectEventType, search::SearchPlan};
@@ -172,7 +172,7 @@ impl SearchMachine<'_> {
             .then(|| (SearchPhase::Inconclusive, Reason::BudgetSpent, format!("The budget of {budget} is spent")))
     }
 
-    fn start(&mut self, question: Question<'_>, candidates: &[u32]) {
+    fn start(&mut self, question: Question<'_>, candidates: &[Candidate]) {
         if self.status.template_digest.is_none() {
             self.effects.push(SearchEffect::Validate);
             self.set_activity(Reason::Validating, "Validating the runs with a server-side dry run");

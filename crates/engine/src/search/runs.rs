@@ -4,7 +4,7 @@ use super::{Ending, ObservedRun, SearchEffect, SearchMachine, outcome};
 use soak_api::{
     Reason,
     names::event,
-    spec::soaksearch::Question,
+    spec::soaksearch::{Candidate, Question},
     status::search::{RunOutcome, SearchPhase, SearchRun},
     text,
 };
@@ -23,10 +23,10 @@ impl<'a> SearchMachine<'a> {
         text::cut(&question.describe(self.status.runs[index].candidate, &self.status.injections), text::MESSAGE)
     }
 
-    pub(super) fn add_runs(&mut self, candidates: &[u32]) {
+    pub(super) fn add_runs(&mut self, candidates: &[Candidate]) {
         for candidate in candidates {
             let name = self.search.run_name(self.status.runs.len());
-            self.status.runs.push(SearchRun { name, candidate: *candidate, ..SearchRun::default() });
+            self.status.runs.push(SearchRun { name, candidate: (*candidate).into(), ..SearchRun::default() });
         }
     }
 

@@ -206,7 +206,7 @@ fn describe_line(line: &MatchedLine) -> String {
 /// Returns the number of lines that a `podLogs` monitor has counted.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the conversion saturates")]
 fn count_matches(monitor: &MonitorRecord) -> u64 {
-    let sum: f64 = monitor.buckets.iter().map(|(_, samples, _, mean, _)| f64::from(*samples) * f64::from(*mean)).sum();
+    let sum: f64 = monitor.buckets.iter().map(|bucket| f64::from(bucket.count) * f64::from(bucket.mean)).sum();
     (sum.round() as u64).max(monitor.lines.len() as u64)
 }
 

@@ -80,7 +80,7 @@ pub(super) fn find_drifts<'a>(
 fn to_series(record: &SeriesRecord) -> Series {
     let width = i64::try_from(record.width_milliseconds).unwrap_or(i64::MAX).max(1);
     let bucket =
-        |&(start, count, min, mean, max): &BucketRecord| Bucket { index: start / width, count, min, mean, max };
+        |&BucketRecord { start, count, min, mean, max }| Bucket { index: start / width, count, min, mean, max };
     Series::from_buckets(MAX_BUCKETS, record.width_milliseconds, record.buckets.iter().map(bucket))
 }
 
@@ -116,17 +116,18 @@ pub(super) fn describe_usage(monitors: &[MonitorRecord], significance: f64) -> V
             let drift = drifts.get(&(monitor, pod.uid.as_str(), resource)).copied();
             #[expect(clippy::cast_precision_loss, reason = "limits are far below 2^53")]
             let limit = pod.memory_limit.filter(|_| resource == "memory").map(|limit| limit as f64);
-            let last = buckets.last().map_or(0.0, |bucket| f64::from(bucket.3));
+            let last = buckets.last().map_or(0.0, |bucket| f64::from(bucket.mean));
             let slope = drift.filter(|drift| drift.direction == Direction::Rising).and_then(|drift| drift.slope);
             let hours_to_limit = limit.zip(slope).map(|(limit, slope)| (limit - last).max(0.0) / slope.value);
-            let samples: f64 = buckets.iter().map(|bucket| f64::from(bucket.1)).sum();
+            let samples: f64 = buckets.iter().map(|bucket| f64::from(bucket.count)).sum();
             UsageReport {
                 monitor: monitor.to_owned(),
                 pod: pod.pod.clone(),
                 uid: pod.uid.clone(),
                 resource: resource.to_owned(),
-                mean: buckets.iter().map(|bucket| f64::from(bucket.3) * f64::from(bucket.1)).sum::<f64>() / samples,
-                max: buckets.iter().map(|bucket| f64::from(bucket.4)).fold(f64::NEG_INFINITY, f64::max),
+                mean: buckets.iter().map(|bucket| f64::from(bucket.mean) * f64::from(bucket.count)).sum::<f64>()
+                    / samples,
+                max: buckets.iter().map(|bucket| f64::from(bucket.max)).fold(f64::NEG_INFINITY, f64::max),
                 last,
                 drift: drift.as_ref().map(describe_drift),
                 limit,

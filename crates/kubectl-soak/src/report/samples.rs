@@ -191,8 +191,7 @@ fn fail(cycle: &mut CycleRecord, number: u32) {
     } else {
         ("ExitCode", format!("exit code 3: <b>lost & found</b> {number} writes"))
     };
-    let failure =
-        Failure { reason: reason.into(), message, exit_code: Some(3), ..Failure::default() };
+    let failure = Failure { reason: reason.into(), message, exit_code: Some(3), ..Failure::default() };
     let phase = &mut cycle.phases[2];
     phase.outcome = Outcome::Failed;
     phase.failure = Some(failure.clone());
@@ -300,7 +299,7 @@ fn monitor(end: f64) -> MonitorRecord {
         samples: 300,
         fired: 0,
         width_milliseconds: (end * 1_000.0 / 60.0) as u64,
-        buckets: (0..60).map(bucket).collect(),
+        buckets: (0..60).map(bucket).map(Into::into).collect(),
         ..MonitorRecord::default()
     }
 }
@@ -315,7 +314,7 @@ pub(super) fn usage_monitor() -> MonitorRecord {
             .map(|index| {
                 let noise = [0.0, 3.0, -2.0, 1.0, -3.0, 2.0, -1.0][index as usize % 7];
                 let mean = (value(f64::from(index) / 2.0) + noise * MIB) as f32;
-                (time_at(f64::from(index) * 1_800.0).timestamp_millis(), 120, mean, mean, mean)
+                (time_at(f64::from(index) * 1_800.0).timestamp_millis(), 120, mean, mean, mean).into()
             })
             .collect(),
     };

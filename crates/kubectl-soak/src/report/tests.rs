@@ -97,8 +97,8 @@ fn restart_hides_no_growth_of_memory() {
     let (mut restarts, memory) = (series["memory"].clone(), &mut series.get_mut("memory").unwrap().buckets);
     for (index, restart) in restarts.buckets.iter_mut().enumerate() {
         let count = f32::from(index >= 17);
-        (*restart, memory[index]) = ((restart.0, 120, count, count, count), memory[index % 17]);
-        memory[index].0 = restart.0;
+        (*restart, memory[index]) = ((restart.start, 120, count, count, count).into(), memory[index % 17]);
+        memory[index].start = restart.start;
     }
     series.insert("restarts".into(), restarts);
     let found = findings_with(monitor);

@@ -29,7 +29,7 @@ use crate::{
     stop::{GRACE_PERIOD, Stop, elapsed_before},
 };
 use log::Log;
-use soak_analysis::load::End;
+use soak_analysis::load::{End, Tick};
 
 pub(crate) use k6::K6;
 pub(crate) use locust::Locust;
@@ -110,8 +110,7 @@ pub(crate) async fn run<T: Tool>(config: &Config, tool: T, recorder: &Recorder, 
             Some(message) if !config.repeats || !has_worked => return Err(message),
             Some(message) => recorder.update(|tick| {
                 tick.is_down = true;
-                tick.error =
-                    Some(crate::recorder::cut(&message, soak_analysis::load::Tick::MAX_MESSAGE_BYTES).to_owned());
+                tick.error = Some(Tick::cut_message(&message));
             }),
             None if config.repeats => has_worked = true,
             None => return Ok(End::Finished),

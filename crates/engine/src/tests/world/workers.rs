@@ -96,9 +96,9 @@ impl World {
             from,
             until,
             requests: [("home".to_owned(), tally)].into(),
-            totals: (RATE * number, 0),
+            totals: [RATE * number, 0].into(),
             started: RATE,
-            failing: fails.then_some((from, until)),
+            failing: fails.then_some([from, until].into()),
             error: fails.then(|| "connection refused".into()),
             end,
             ..Tick::default()

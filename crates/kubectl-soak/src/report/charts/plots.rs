@@ -155,23 +155,23 @@ fn draw_limits(svg: &mut Svg, y: &Scale, limits: &[Limit], lines: &[(f64, f64)],
 pub(crate) fn draw_samples(name: &str, buckets: &[BucketRecord], unit: &str, limits: &[Limit]) -> String {
     let buckets = &buckets[..buckets.len().min(MAX_POINTS)];
     let (Some(first), Some(last)) = (buckets.first(), buckets.last()) else { return String::new() };
-    let seconds = |millis: i64| millis.saturating_sub(first.0) as f64 / 1e3;
-    let low = buckets.iter().map(|bucket| f64::from(bucket.2)).fold(f64::INFINITY, f64::min);
-    let high = buckets.iter().map(|bucket| f64::from(bucket.4)).fold(f64::NEG_INFINITY, f64::max);
-    let lines: Vec<_> = limits.iter().map(|limit| limit.line(first.3.into(), seconds(last.0) / 3_600.0)).collect();
-    let (x, y) = (Scale::new((0.0, seconds(last.0)), PLOT_X), scale_with(low, high, &lines));
-    let samples: u64 = buckets.iter().map(|bucket| u64::from(bucket.1)).sum();
-    let title = format!("{name}: {samples} samples over {}", format::duration(seconds(last.0)));
+    let seconds = |millis: i64| millis.saturating_sub(first.start) as f64 / 1e3;
+    let low = buckets.iter().map(|bucket| f64::from(bucket.min)).fold(f64::INFINITY, f64::min);
+    let high = buckets.iter().map(|bucket| f64::from(bucket.max)).fold(f64::NEG_INFINITY, f64::max);
+    let lines: Vec<_> = limits.iter().map(|limit| limit.line(first.mean.into(), seconds(last.start) / 3_600.0)).collect();
+    let (x, y) = (Scale::new((0.0, seconds(last.start)), PLOT_X), scale_with(low, high, &lines));
+    let samples: u64 = buckets.iter().map(|bucket| u64::from(bucket.count)).sum();
+    let title = format!("{name}: {samples} samples over {}", format::duration(seconds(last.start)));
     let mut svg = Svg::new(PLOT_SIZE.0, PLOT_SIZE.1, &title);
     draw_grid(&mut svg, &y, unit);
     for tick in x.time_ticks(5) {
         svg.text("tick", (x.at(tick).min(PLOT_X.1 - 12.0), PLOT_SIZE.1 - 8.0), &format::duration(tick));
     }
-    for (from, _, minimum, _, maximum) in buckets {
-        let at = x.at(seconds(*from));
-        svg.line("range", (at, y.at(f64::from(*minimum))), (at, y.at(f64::from(*maximum))));
+    for bucket in buckets {
+        let at = x.at(seconds(bucket.start));
+        svg.line("range", (at, y.at(bucket.min.into())), (at, y.at(bucket.max.into())));
     }
-    svg.dots("dot few", buckets.iter().map(|bucket| (x.at(seconds(bucket.0)), y.at(f64::from(bucket.3)))));
+    svg.dots("dot few", buckets.iter().map(|bucket| (x.at(seconds(bucket.start)), y.at(f64::from(bucket.mean)))));
     draw_limits(&mut svg, &y, limits, &lines, unit);
     svg.finish()
 }

@@ -121,7 +121,7 @@ impl<'a> Plots<'a> {
         if !resource.is_empty() {
             named = monitor.pods.iter().filter_map(|pod| Some((&pod.pod, pod.series.get(resource)?))).collect();
         }
-        let highest = |series: &SeriesRecord| series.buckets.iter().map(|bucket| bucket.4).fold(f32::MIN, f32::max);
+        let highest = |series: &SeriesRecord| series.buckets.iter().map(|bucket| bucket.max).fold(f32::MIN, f32::max);
         named.retain(|(name, _)| evidence.subject.as_ref().map_or(!resource.is_empty(), |subject| subject == *name));
         let worst = named.into_iter().max_by(|one, other| highest(one.1).total_cmp(&highest(other.1)));
         let (title, buckets) = worst.map_or((evidence.metric.clone(), &monitor.buckets), |(name, it)| {

@@ -169,10 +169,10 @@ impl Origin {
         for (pod, series) in
             whole_run.filter(|_| with_restarts).filter_map(|pod| Some((&pod.pod, pod.series.get(RESTARTS)?)))
         {
-            let mut known = series.buckets.first().map_or(0.0, |bucket| bucket.2);
-            for (from, ..) in series.buckets.iter().filter(|bucket| std::mem::replace(&mut known, bucket.4) < bucket.4)
+            let mut known = series.buckets.first().map_or(0.0, |bucket| bucket.min);
+            for bucket in series.buckets.iter().filter(|bucket| std::mem::replace(&mut known, bucket.max) < bucket.max)
             {
-                let from = from.saturating_sub(self.0);
+                let from = bucket.start.saturating_sub(self.0);
                 marks.push(Mark(
                     from,
                     from.saturating_add_unsigned(series.width_milliseconds),
@@ -190,7 +190,7 @@ impl Origin {
         let leaks = leaks.map(|(monitor, series)| {
             let unit = Unit::from_symbol(&monitor.unit);
             let line = self.samples(&monitor.series, 0, &series.buckets, series.width_milliseconds, |it| {
-                unit.to_base(it.3.into())
+                unit.to_base(it.mean.into())
             });
             let unit = match unit.dimension() {
                 Dimension::Time => "seconds",
@@ -223,7 +223,7 @@ impl Origin {
         value: impl Fn(&BucketRecord) -> f64,
     ) -> Line {
         let point = |bucket: &BucketRecord| {
-            (bucket.0.saturating_sub(self.0).saturating_add_unsigned(width / 2), Some(value(bucket)))
+            (bucket.start.saturating_sub(self.0).saturating_add_unsigned(width / 2), Some(value(bucket)))
         };
         Line {
             name: name.to_owned(),
@@ -235,12 +235,12 @@ impl Origin {
     fn memory(self, monitor: &MonitorRecord) -> Panel {
         let pods = monitor.pods.iter().take(MAX_PODS).filter_map(|pod| Some((&pod.pod, pod.series.get("memory")?)));
         let line = |(index, (pod, series)): (usize, (&String, &soak_api::records::SeriesRecord))| {
-            self.samples(pod, index, &series.buckets, series.width_milliseconds, |it| it.3.into())
+            self.samples(pod, index, &series.buckets, series.width_milliseconds, |it| it.mean.into())
         };
         let mut lines: Vec<Line> = pods.enumerate().map(line).collect();
         // The summary keeps only some of the pods of a long run.
         if monitor.pods.len() >= MAX_PODS {
-            let all = self.samples("largest pod", 0, &monitor.buckets, monitor.width_milliseconds, |it| it.4.into());
+            let all = self.samples("largest pod", 0, &monitor.buckets, monitor.width_milliseconds, |it| it.max.into());
             lines.push(Line { color: "other".into(), ..all });
         }
         Panel { title: format!("Memory ({})", monitor.name), unit: "bytes", style: "lines", lines }

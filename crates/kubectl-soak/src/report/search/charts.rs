@@ -11,7 +11,7 @@ use crate::report::{
     format,
 };
 use soak_api::{
-    spec::soaksearch::Question,
+    spec::soaksearch::{Candidate, Question},
     status::search::{Ratio, RunOutcome, SearchCheck, SearchRun, SoakSearchStatus},
 };
 
@@ -131,7 +131,7 @@ fn draw_over_load(parameter: &str, check: &SearchCheck, runs: &[SearchRun]) -> O
 /// Draws the change in each pair, with the mean and its confidence interval.
 fn draw_pairs(ratio: &Ratio, runs: &[SearchRun]) -> (String, String) {
     let change = |[one, other]: &[SearchRun; 2]| {
-        let (old, new) = if one.candidate == 0 { (one, other) } else { (other, one) };
+        let (old, new) = if one.tests(Candidate::Baseline) { (one, other) } else { (other, one) };
         Some(new.values.get(&ratio.check)? / old.values.get(&ratio.check)? - 1.0).filter(|it| it.is_finite())
     };
     let changes: Vec<f64> = runs.as_chunks().0.iter().filter_map(change).collect();

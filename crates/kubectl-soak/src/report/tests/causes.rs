@@ -83,7 +83,7 @@ fn counts_and_metrics_cover_cycles_without_records() {
     let buckets = (0..20_u8).map(|hour| {
         (i64::from(hour) * 3_600_000, 20, f32::from(hour) + 30.0, f32::from(hour) + 31.0, f32::from(hour) + 32.0)
     });
-    let series = Some(SeriesRecord { width_milliseconds: 3_600_000, buckets: buckets.collect() });
+    let series = Some(SeriesRecord { width_milliseconds: 3_600_000, buckets: buckets.map(Into::into).collect() });
     summary.metrics = vec![MetricSummary {
         name: "cycle".into(),
         count: 400,
