@@ -236,8 +236,8 @@ fn truncate(text: &str) -> String {
     if text.len() <= MAX_VALUE_BYTES {
         return text.to_owned();
     }
-    let end = text.floor_char_boundary(MAX_VALUE_BYTES);
-    format!("{}… ({} bytes more)", &text[..end], text.len() - end)
+    let kept = soak_api::text::head(text, MAX_VALUE_BYTES);
+    format!("{kept}… ({} bytes more)", text.len() - kept.len())
 }
 
 impl Visit for FieldCollector<'_> {

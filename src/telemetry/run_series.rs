@@ -57,7 +57,7 @@ struct Histogram {
 type ByLabel<L, V> = BTreeMap<(&'static str, Option<L>), (&'static Family, V)>;
 
 #[derive(Default)]
-struct Series {
+struct SeriesOfRun {
     counters: ByLabel<&'static str, f64>,
     histograms: ByLabel<String, (Histogram, FairPermit)>,
     state: Vec<Sample>,
@@ -68,7 +68,7 @@ struct Series {
 }
 
 /// Series by the namespace and the name of their run.
-type Runs = BTreeMap<(String, String), (Series, FairPermit)>;
+type Runs = BTreeMap<(String, String), (SeriesOfRun, FairPermit)>;
 
 /// Series of all runs. Clones share them.
 #[derive(Clone)]
@@ -116,7 +116,7 @@ impl RunSeries {
             && !runs.contains_key(&key)
         {
             let permit = self.admit(&mut runs, namespace, state).ok_or(LimitExceeded)?;
-            runs.insert(key.clone(), (Series::default(), permit));
+            runs.insert(key.clone(), (SeriesOfRun::default(), permit));
         }
         let (series, _) = runs.get_mut(&key).ok_or(LimitExceeded)?;
         match update {
@@ -150,7 +150,12 @@ impl RunSeries {
         })
     }
 
-    fn histogram<'s>(&self, series: &'s mut Series, namespace: &str, timed: Timed<'_>) -> Option<&'s mut Histogram> {
+    fn histogram<'s>(
+        &self,
+        series: &'s mut SeriesOfRun,
+        namespace: &str,
+        timed: Timed<'_>,
+    ) -> Option<&'s mut Histogram> {
         let (family, label, permits) = match timed {
             Timed::Phase(phase) => (families::PHASE_DURATION, Some(phase), &self.permits[0]),
             Timed::Cycle => (families::CYCLE_DURATION, None, &self.permits[1]),
@@ -166,7 +171,7 @@ impl RunSeries {
         Some(histogram)
     }
 
-    fn set_state(&self, series: &mut Series, namespace: &str, state: RunView<'_>) -> Result<(), LimitExceeded> {
+    fn set_state(&self, series: &mut SeriesOfRun, namespace: &str, state: RunView<'_>) -> Result<(), LimitExceeded> {
         series.finished_at = state.status.finished_at.map(|at| at.timestamp_millis());
         series.state = state.summary();
         series.state_permits.clear();

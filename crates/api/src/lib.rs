@@ -7,6 +7,7 @@
 
 #![warn(missing_docs)]
 
+mod backoff;
 pub mod checkpoint;
 pub mod duration;
 pub mod format;
@@ -23,6 +24,7 @@ pub mod test_switches;
 pub mod text;
 pub mod unit;
 
+pub use backoff::Backoff;
 pub use checkpoint::RunState;
 pub use duration::Duration;
 pub use reason::Reason;

@@ -12,11 +12,20 @@ pub fn cut(text: &str, limit: usize) -> String {
     if text.len() <= limit {
         return text.to_owned();
     }
-    let mut end = limit.saturating_sub('…'.len_utf8());
-    while !text.is_char_boundary(end) {
-        end -= 1;
+    format!("{}…", head(text, limit.saturating_sub('…'.len_utf8())))
+}
+
+/// Does the same as [`cut`] for a limit in characters, such as the room for a label.
+pub fn cut_chars(text: &str, limit: usize) -> String {
+    if text.chars().count() <= limit {
+        return text.to_owned();
     }
-    format!("{}…", &text[..end])
+    text.chars().take(limit.saturating_sub(1)).chain(['…']).collect()
+}
+
+/// Returns the start of a string, with at most `bytes` bytes in whole characters.
+pub fn head(text: &str, bytes: usize) -> &str {
+    &text[..text.floor_char_boundary(bytes)]
 }
 
 /// Returns the end of a string, with at most `bytes` bytes. It starts with a whole line if possible, otherwise with a whole character.

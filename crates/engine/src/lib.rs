@@ -28,7 +28,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use std::collections::BTreeMap;
 
 use soak_api::{
-    Condition, ConditionStatus, Reason, RunState, SoakRun,
+    Backoff, Condition, ConditionStatus, Reason, RunState, SoakRun,
     checkpoint::{Cause, CheckpointError, Failure, StepStatus, Termination},
     status::condition,
     text,
@@ -205,9 +205,8 @@ fn set_condition(
 
 /// Returns the delay before the next attempt. It starts with `first` and doubles with each failure, up to five minutes.
 fn backoff(first: TimeDelta, failures: u32) -> TimeDelta {
-    const MAX_BACKOFF: TimeDelta = TimeDelta::minutes(5);
-    let factor = 1i32 << failures.saturating_sub(1).min(16);
-    first.checked_mul(factor).map_or(MAX_BACKOFF, |pause| pause.min(MAX_BACKOFF))
+    let backoff = Backoff { first: first.to_std().unwrap_or_default(), longest: std::time::Duration::from_mins(5) };
+    TimeDelta::from_std(backoff.after(failures)).unwrap_or_default()
 }
 
 /// Sets the reason for which the run ends, unless the run has one already.

@@ -6,21 +6,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Delay that doubles with each consecutive failure.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Backoff {
-    /// Delay after the first failure.
-    pub(crate) first: Duration,
-    /// Maximum delay.
-    pub(crate) longest: Duration,
-}
+pub(crate) use soak_api::Backoff;
 
-impl Backoff {
-    /// Returns the delay after a number of consecutive failures, with up to 25 % of jitter.
-    pub(crate) fn after(self, failures: u32) -> Duration {
-        let pause = self.first.saturating_mul(1 << failures.saturating_sub(1).min(16)).min(self.longest);
-        pause + pause.mul_f64(fastrand::f64() / 4.0)
-    }
+/// Adds up to 25 % to a delay, so that objects that have failed together don't retry together.
+pub(super) fn with_jitter(pause: Duration) -> Duration {
+    pause + pause.mul_f64(fastrand::f64() / 4.0)
 }
 
 /// Tasks of one object that failed, with the number of consecutive failures and the time of the next try.
@@ -37,7 +27,7 @@ impl<T: Eq + Hash> FailedTasks<T> {
     /// Records a failure. Returns the delay before the next try.
     pub(crate) fn record(&mut self, task: T, backoff: Backoff) -> Duration {
         let failures = self.0.get(&task).map_or(0, |(failures, _)| *failures).saturating_add(1);
-        let pause = backoff.after(failures);
+        let pause = with_jitter(backoff.after(failures));
         self.0.insert(task, (failures, Instant::now() + pause));
         pause
     }
@@ -75,7 +65,7 @@ mod tests {
     fn delay_grows_to_maximum_with_consecutive_failures() {
         let backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_mins(1) };
         for (failures, seconds) in [(0, 1), (1, 1), (2, 2), (4, 8), (7, 60), (u32::MAX, 60)] {
-            let (pause, expected) = (backoff.after(failures), Duration::from_secs(seconds));
+            let (pause, expected) = (with_jitter(backoff.after(failures)), Duration::from_secs(seconds));
             assert!(pause >= expected && pause <= expected.mul_f64(1.25), "{failures} failures: {pause:?}");
         }
     }

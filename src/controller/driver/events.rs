@@ -103,7 +103,7 @@ fn event_action(note: &ObjectEvent) -> String {
     }
     let digest = digest(message);
     let suffix = &digest[digest.len().saturating_sub(16)..];
-    format!("{}-{suffix}", &action[..action.floor_char_boundary(MAX_ACTION - 17)])
+    format!("{}-{suffix}", text::head(&action, MAX_ACTION - 17))
 }
 
 #[cfg(test)]

@@ -205,7 +205,7 @@ impl ReconcileFailures {
     fn record_error(&self, metadata: &ObjectMeta, backoff: Backoff) -> Duration {
         let mut counts = self.0.lock();
         counts.errors = counts.errors.saturating_add(1);
-        let pause = backoff.after(counts.errors);
+        let pause = backoff::with_jitter(backoff.after(counts.errors));
         counts.backoff = Some((Instant::now() + pause, metadata.resource_version.clone()));
         pause
     }
@@ -213,7 +213,7 @@ impl ReconcileFailures {
     fn record_conflict(&self) -> Duration {
         let mut counts = self.0.lock();
         counts.conflicts = counts.conflicts.saturating_add(1);
-        CONFLICT_BACKOFF.after(counts.conflicts)
+        backoff::with_jitter(CONFLICT_BACKOFF.after(counts.conflicts))
     }
 
     /// Returns the remaining backoff after an error. Only a change of the object ends the backoff early. Tasks don't,

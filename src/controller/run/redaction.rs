@@ -166,7 +166,7 @@ impl Redactor {
         if message.len() <= MAX_OBSERVED_MESSAGE {
             return text::cut(&self.redact(message), MAX_OBSERVED_MESSAGE);
         }
-        let kept = &message[..message.floor_char_boundary(MAX_OBSERVED_MESSAGE)];
+        let kept = soak_api::text::head(&message, MAX_OBSERVED_MESSAGE);
         let mut is_secret = vec![false; kept.len()];
         for value in &self.0.strings {
             let searched = &message.as_bytes()[..message.len().min(kept.len() + value.len())];

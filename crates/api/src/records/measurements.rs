@@ -24,7 +24,7 @@ const MAX_TEXT_BYTES: usize = 256 << 10;
 
 /// Values of one metric in one cycle.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Measurement {
+pub struct MetricValues {
     /// Name of the metric: `cycle`, `phases.NAME`, `steps.NAME.outputs.OUTPUT`, or one that starts with `loads.NAME`.
     pub metric: String,
     /// Values, each with the number of times that it occurred.
@@ -35,7 +35,7 @@ pub struct Measurement {
     pub is_invalid: bool,
 }
 
-impl Measurement {
+impl MetricValues {
     /// Value that stands for `+Inf`, the last bucket of a histogram. It has a rank, but makes a mean meaningless.
     pub const UNBOUNDED: f64 = f32::MAX as f64;
 
@@ -56,7 +56,7 @@ impl CycleRecord {
     ///
     /// A duration that a suspension has delayed doesn't count. A cycle whose fault had no effect has no measurements, because the values of an
     /// unaffected system would hide those under the fault.
-    pub fn measurements(&self) -> Vec<Measurement> {
+    pub fn measurements(&self) -> Vec<MetricValues> {
         let mut all = Measurements::default();
         if self.failure.as_ref().is_some_and(|failure| failure.reason == Reason::NoEffect) {
             return all.list;
@@ -81,16 +81,16 @@ impl CycleRecord {
 /// Measurements in the order in which their metrics first occur. Steps of different phases can have the same name.
 #[derive(Default)]
 struct Measurements {
-    list: Vec<Measurement>,
+    list: Vec<MetricValues>,
     indexes: HashMap<String, usize>,
     outputs: usize,
     text_bytes: usize,
 }
 
 impl Measurements {
-    fn entry(&mut self, metric: String) -> &mut Measurement {
+    fn entry(&mut self, metric: String) -> &mut MetricValues {
         let index = *self.indexes.entry(metric).or_insert_with_key(|metric| {
-            self.list.push(Measurement { metric: metric.clone(), ..Measurement::default() });
+            self.list.push(MetricValues { metric: metric.clone(), ..MetricValues::default() });
             self.list.len() - 1
         });
         &mut self.list[index]
@@ -160,5 +160,5 @@ fn read_bucket(bucket: &str) -> Option<(f64, u32)> {
     let (value, count) = bucket.split_once(':').unwrap_or((bucket, "1"));
     let (value, count): (f64, f64) = (value.trim().parse().ok()?, count.trim().parse().ok()?);
     let is_valid = count == 0.0 || !value.is_nan() && count > 0.0 && count <= u32::MAX.into();
-    is_valid.then(|| (value.clamp(-Measurement::UNBOUNDED, Measurement::UNBOUNDED), count.round() as u32))
+    is_valid.then(|| (value.clamp(-MetricValues::UNBOUNDED, MetricValues::UNBOUNDED), count.round() as u32))
 }

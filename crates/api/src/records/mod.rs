@@ -27,7 +27,7 @@ pub use evidence::{EventRecord, EvidenceRecord, MatchedLine, PodContainerRecord,
 pub use history::{CycleHistory, FaultCounts, Period};
 pub use index::{Index, IndexSchema, IndexedFile};
 pub use load::{FaultImpact, Figures, LoadRecord, PointRecord, RequestsRecord};
-pub use measurements::Measurement;
+pub use measurements::MetricValues;
 pub use monitor::{AlertRecord, BucketRecord, MonitorRecord, SeriesRecord};
 pub use provenance::{CrdVersion, ObjectState, Provenance, Snapshot, SnapshotTrigger};
 pub use record::{

@@ -16,7 +16,7 @@ use soak_api::{
         SectionStatus, StepStatus,
     },
     names::event,
-    records::{CycleRecord, Environment, Measurement, RunRef},
+    records::{CycleRecord, Environment, MetricValues, RunRef},
     text,
 };
 use soak_plan::{Effect, ObjectEventType, Plan, run::classify::is_infrastructure};
@@ -33,7 +33,7 @@ pub(crate) fn add_section(plan: &Plan, section: SectionStatus, status: &mut RunS
             if !status.setup_completed && status.termination.is_none() {
                 let failure = section.failure.unwrap_or_default();
                 crate::terminate_for(
-                    failure.cause,
+                    *failure.cause,
                     status,
                     Reason::SetupFailed,
                     &format!("the setup failed: {}: {}", failure.reason, failure.message),
@@ -135,7 +135,7 @@ fn numeric_outputs(cycle: &SectionStatus) -> impl Iterator<Item = (String, f64)>
     })
 }
 
-fn record_metric(status: &mut RunState, measurement: &Measurement, at: DateTime<Utc>) {
+fn record_metric(status: &mut RunState, measurement: &MetricValues, at: DateTime<Utc>) {
     let name = text::cut(&measurement.metric, 160);
     let metric = match status.metrics.iter().position(|metric| metric.name == name) {
         Some(index) => &mut status.metrics[index],

@@ -1,7 +1,6 @@
 //! Loads in a report: their figures, and the effects of faults on them.
 
 use super::{
-    charts::svg::shorten,
     document::{FaultReport, LoadReport, Report},
     format,
     records::RunRecords,
@@ -113,8 +112,11 @@ pub(super) fn rows(load: &LoadRecord) -> Vec<(&str, [String; 8])> {
             .failure_rate()
             .filter(|_| failures > 0)
             .map_or_else(|| "0".into(), |it| format!("{failures} ({})", share(it)));
-        let causes: Vec<String> =
-            causes.iter().take(13).map(|(cause, count)| format!("{count} {}", shorten(cause, 40))).collect();
+        let causes: Vec<String> = causes
+            .iter()
+            .take(13)
+            .map(|(cause, count)| format!("{count} {}", soak_api::text::cut_chars(cause, 40)))
+            .collect();
         let [p50, p95, p99, max] = [p50_seconds, p95_seconds, p99_seconds, max_seconds].map(latency);
         [
             requests.to_string(),

@@ -45,7 +45,7 @@ pub use document::{
     MetricReport, Report, StepReport, UsageReport, schema,
 };
 pub use records::RunRecords;
-pub use series::{Series, series};
+pub use series::{CycleSeries, series};
 pub use statistics::{SIGNIFICANCE, compare};
 pub use trend::{TrendChange, TrendReport, trend};
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use soak_api::{
-    records::{CycleRecord, Measurement},
+    records::{CycleRecord, MetricValues},
     unit::Unit,
 };
 
@@ -12,7 +12,7 @@ const MAX_SERIES: usize = 5_000;
 
 /// Values of one metric in the order of the cycles.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Series {
+pub struct CycleSeries {
     /// Name of the metric: `cycle`, `phases.NAME` or `steps.NAME.outputs.OUTPUT`.
     pub name: String,
     /// Number of the cycle for each value.
@@ -27,7 +27,7 @@ pub struct Series {
     pub unknown: Vec<(u32, f64)>,
 }
 
-impl Series {
+impl CycleSeries {
     /// Returns the values in ascending order.
     pub fn sorted(&self) -> Vec<f64> {
         let mut values = self.values.clone();
@@ -58,7 +58,7 @@ impl Series {
 
     /// Returns the mean of all values.
     pub fn mean(&self) -> Option<f64> {
-        Measurement::mean_of(&self.distribution)
+        MetricValues::mean_of(&self.distribution)
     }
 
     /// Returns the values by run if the series combines several runs. The numbers of the cycles start again with each run.
@@ -97,8 +97,8 @@ pub(super) fn unit(metric: &str) -> &'static str {
 }
 
 /// Returns the measurements of a run by metric: the durations of cycles and of phases, and then the outputs.
-pub fn series(cycles: &[CycleRecord]) -> Vec<Series> {
-    let (mut all, mut indexes) = (Vec::<Series>::new(), HashMap::new());
+pub fn series(cycles: &[CycleRecord]) -> Vec<CycleSeries> {
+    let (mut all, mut indexes) = (Vec::<CycleSeries>::new(), HashMap::new());
     for cycle in cycles {
         let hours = (cycle.started_at - cycles[0].started_at).as_seconds_f64() / 3_600.0;
         for measurement in cycle.measurements() {
@@ -106,7 +106,7 @@ pub fn series(cycles: &[CycleRecord]) -> Vec<Series> {
             let has_data = mean.is_some() || !measurement.upper_bounds.is_empty();
             if has_data && all.len() < MAX_SERIES && !indexes.contains_key(&measurement.metric) {
                 indexes.insert(measurement.metric.clone(), all.len());
-                all.push(Series { name: measurement.metric.clone(), ..Series::default() });
+                all.push(CycleSeries { name: measurement.metric.clone(), ..CycleSeries::default() });
             }
             let Some(series) = indexes.get(&measurement.metric).map(|index| &mut all[*index]) else { continue };
             series.unknown.extend(measurement.upper_bounds.iter().map(|bound| (cycle.cycle, *bound)));
@@ -121,7 +121,7 @@ pub fn series(cycles: &[CycleRecord]) -> Vec<Series> {
         }
     }
     all.retain(|series| !series.values.is_empty());
-    all.iter_mut().for_each(Series::compact);
+    all.iter_mut().for_each(CycleSeries::compact);
     all.sort_by_key(|series| (series.name != "cycle", !series.is_own_duration()));
     all
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{
     document::{BaselineReport, ChangeVerdict, ComparisonReport, DriftDirection, DriftReport, Estimate, MetricReport},
     records::RunRecords,
-    series::Series,
+    series::CycleSeries,
 };
 use soak_analysis::{
     Change, Comparison, Direction, Drift, Failures, QuantileInterval, Thresholds, quantile_interval, quantile_shares,
@@ -31,7 +31,7 @@ pub(super) fn significance(run: &RunRecords, has_baseline: bool) -> f64 {
 }
 
 /// Describes a metric. Returns `None` if it has no values.
-fn describe_metric(series: &Series, drift: &Drift) -> Option<MetricReport> {
+fn describe_metric(series: &CycleSeries, drift: &Drift) -> Option<MetricReport> {
     let sorted = series.sorted();
     let spread = soak_analysis::spread(&sorted)?;
     let at = |q: f64| {
@@ -86,7 +86,7 @@ pub(super) fn estimate(source: &soak_analysis::Estimate) -> Estimate {
 }
 
 /// Describes every metric that has values.
-pub(super) fn describe_metrics(series: &[Series], significance: f64) -> Vec<MetricReport> {
+pub(super) fn describe_metrics(series: &[CycleSeries], significance: f64) -> Vec<MetricReport> {
     let metrics: Vec<(&[f64], &[f64])> =
         series.iter().map(|series| (series.hours.as_slice(), series.values.as_slice())).collect();
     let drifts = soak_analysis::drifts(&metrics, significance);
@@ -97,9 +97,9 @@ pub(super) fn describe_metrics(series: &[Series], significance: f64) -> Vec<Metr
 pub(super) fn compare_with_baseline(
     run: &RunRecords,
     counts: &CycleCounts,
-    series: &[Series],
+    series: &[CycleSeries],
     baseline: &RunRecords,
-    before: &[Series],
+    before: &[CycleSeries],
     significance: f64,
 ) -> BaselineReport {
     let cycles = baseline.counts();
@@ -124,10 +124,10 @@ pub(super) fn environment(run: &RunRecords) -> Environment {
 }
 
 /// Compares metrics by name. If only one of the runs has a metric, its result is [`ChangeVerdict::InsufficientData`].
-pub fn compare(before: &[Series], after: &[Series], significance: f64) -> Vec<ComparisonReport> {
-    let by_name: BTreeMap<&str, &Series> = before.iter().map(|series| (series.name.as_str(), series)).collect();
-    let known = |series: &Series| after.iter().any(|other| other.name == series.name);
-    let mut names: Vec<&Series> = after.iter().collect();
+pub fn compare(before: &[CycleSeries], after: &[CycleSeries], significance: f64) -> Vec<ComparisonReport> {
+    let by_name: BTreeMap<&str, &CycleSeries> = before.iter().map(|series| (series.name.as_str(), series)).collect();
+    let known = |series: &CycleSeries| after.iter().any(|other| other.name == series.name);
+    let mut names: Vec<&CycleSeries> = after.iter().collect();
     let mut pairs: Vec<(Vec<&[f64]>, &[f64])> = after
         .iter()
         .map(|series| {
@@ -143,7 +143,7 @@ pub fn compare(before: &[Series], after: &[Series], significance: f64) -> Vec<Co
         names.into_iter().zip(found).map(|(series, it)| comparison_row(series, &it)).collect();
     // The test uses one value per cycle, but the medians are those of all values, as in the table of metrics.
     for (row, new) in rows.iter_mut().zip(after) {
-        let median = |series: &Series| series.quantile(0.5).filter(|_| series.has_histograms());
+        let median = |series: &CycleSeries| series.quantile(0.5).filter(|_| series.has_histograms());
         row.before = by_name.get(new.name.as_str()).and_then(|old| median(old)).or(row.before);
         row.after = median(new).or(row.after);
     }
@@ -154,7 +154,7 @@ pub fn compare(before: &[Series], after: &[Series], significance: f64) -> Vec<Co
     rows
 }
 
-fn comparison_row(series: &Series, found: &Comparison) -> ComparisonReport {
+fn comparison_row(series: &CycleSeries, found: &Comparison) -> ComparisonReport {
     let shift = found.shift.map(|shift| estimate(&shift));
     ComparisonReport {
         name: series.name.clone(),

@@ -2,8 +2,6 @@
 
 use std::time::Instant;
 
-use crate::recorder::cut;
-
 /// Number of lines that are printed at any rate. After them, one line is printed per second.
 const BURST: u64 = 200;
 /// Maximum length of a printed line in bytes.
@@ -24,7 +22,7 @@ impl Log {
             return;
         }
         self.printed += 1;
-        let line = cut(line.trim_end(), MAX_LINE);
+        let line = line[..line.floor_char_boundary(MAX_LINE)].trim_end();
         // The prefix keeps a line of the script from looking like a tick.
         match std::mem::take(&mut self.skipped) {
             0 => eprintln!("script: {line}"),

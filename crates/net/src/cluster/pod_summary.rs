@@ -376,7 +376,7 @@ fn truncate_lines(text: String, limit: usize) -> String {
     if text.len() <= limit {
         return text;
     }
-    let start = &text[..text.floor_char_boundary(limit.saturating_sub('…'.len_utf8()))];
+    let start = soak_api::text::head(&text, limit.saturating_sub('…'.len_utf8()));
     format!("{}…", start.rfind('\n').map_or("", |end| &start[..=end]))
 }
 
@@ -391,12 +391,7 @@ fn parse_time(text: &str) -> Option<DateTime<Utc>> {
 }
 
 fn truncate(text: Option<String>, limit: usize) -> String {
-    let mut text = text.unwrap_or_default();
-    if text.len() > limit {
-        text.truncate(text.floor_char_boundary(limit));
-        text.shrink_to_fit();
-    }
-    text
+    text.map_or_else(String::new, |text| soak_api::text::head(&text, limit).to_owned())
 }
 
 #[cfg(test)]

@@ -143,10 +143,10 @@ impl FailureStreak {
     /// Adds a failure and returns the next backoff. It starts again when the class changes, because a different response shows that the
     /// server has returned after an outage.
     fn next_backoff(&mut self, class: Class) -> Duration {
-        self.count = if self.class.replace(class) == Some(class) { self.count.saturating_add(1) } else { 0 };
+        self.count = if self.class.replace(class) == Some(class) { self.count.saturating_add(1) } else { 1 };
         let longest =
             if matches!(class, Class::Transient | Class::NotFound) { MAX_OUTAGE_BACKOFF } else { MAX_BACKOFF };
-        longest.min(INITIAL_BACKOFF * 2_u32.pow(self.count.min(6))) + jitter() / 60
+        soak_api::Backoff { first: INITIAL_BACKOFF, longest }.after(self.count) + jitter() / 60
     }
 }
 

@@ -17,7 +17,7 @@ use crate::controller::run::{
 };
 use soak_actions::steps::RunIdentity;
 use soak_api::{
-    RunState, SoakRun, SoakRunSpec,
+    Backoff, RunState, SoakRun, SoakRunSpec,
     checkpoint::{RecordRef, SectionStatus, StepKey},
     records::RunRef,
 };
@@ -28,10 +28,8 @@ use soak_limits::{
 use soak_net::cluster::{Cluster, connections::RunClusters, pod_summary::PodSummary};
 use soak_store::{ObjectStoreClient, RecordPart, StoreError};
 
-/// Delay after the first failed upload.
-const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
-/// Maximum delay between two tries of an upload.
-const MAX_BACKOFF: Duration = Duration::from_secs(30);
+/// Delays between the attempts of an upload.
+const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
 /// Time after which an upload is given up. A run waits equally long for its records.
 const UPLOAD_TIMEOUT: Duration = Duration::from_hours(1);
 
@@ -212,7 +210,8 @@ pub async fn upload_with_retries<T: Clone + Send + Sync>(
     source: &impl Uploadable,
 ) -> Result<(), String> {
     handle.progress.send_replace(Progress::Storing(result.clone(), None));
-    let (since, mut pause) = (Instant::now(), INITIAL_BACKOFF);
+    let since = Instant::now();
+    let mut failures = 0;
     loop {
         let failure = match source.upload().await {
             Ok(()) => {
@@ -225,9 +224,9 @@ pub async fn upload_with_retries<T: Clone + Send + Sync>(
         if since.elapsed() > UPLOAD_TIMEOUT {
             return Err(failure);
         }
+        failures += 1;
         // `Uploads::wait_until_stored` can end this delay.
-        let _ = timeout(pause, handle.retry.notified()).await;
-        pause = (pause * 2).min(MAX_BACKOFF);
+        let _ = timeout(BACKOFF.after(failures), handle.retry.notified()).await;
     }
 }
 

@@ -196,7 +196,7 @@ async fn provenance(task_ctx: &TaskContext) -> Result<Provenance, StoreError> {
 }
 
 fn truncate(text: &str) -> String {
-    text[..text.floor_char_boundary(MAX_ANNOTATION)].to_owned()
+    soak_api::text::head(text, MAX_ANNOTATION).to_owned()
 }
 
 /// Returns the user from the annotation, or the field manager that last changed the spec.

@@ -93,11 +93,12 @@ fn verdict_blames_system_only_if_it_caused_failure() {
 fn verdict_and_cycle_have_typed_causes() {
     use soak_api::checkpoint::Cause;
     let status = world(json!({"cycles": 2}), 1).run_for(HOUR);
-    let cause = status.last_failed_cycle().unwrap().failure.clone().unwrap().cause;
-    assert_eq!(cause, Cause::Step { phase: "work".into(), step: "call".into() });
+    let cause = *status.last_failed_cycle().unwrap().failure.clone().unwrap().cause;
+    assert_eq!(cause, Cause::Step { phase: "work".into(), step: "say".into() });
     assert_eq!(status.cause(), cause);
 
-    let checks = json!([{"name": "none", "metric": "cycles", "statistic": "FailureRate", "max": "0%", "minSamples": 1}]);
+    let checks =
+        json!([{"name": "none", "metric": "cycles", "statistic": "FailureRate", "max": "0%", "minSamples": 1}]);
     let status = world(json!({"cycles": 2, "criteria": {"minSuccessRate": "0.5", "checks": checks}}), 1).run_for(HOUR);
     assert_eq!(status.cause(), Cause::Check { check: "none".into() }, "{}", status.message);
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use soak_api::{
     Reason, RunState, SoakRun,
     checkpoint::{BaselineData, Origin, is_same_cluster},
-    records::{Environment, Measurement, SummaryRecord},
+    records::{Environment, MetricValues, SummaryRecord},
     spec::{
         criteria::{Difference, Statistic},
         soakschedule::History,
@@ -58,7 +58,7 @@ pub fn add(
     let compared = plan.criteria.checks.iter().filter(|check| check.statistic == Statistic::Change);
     for metric in compared.map(|check| &check.metric.name).collect::<BTreeSet<_>>() {
         let checked = earlier.checks.iter().map(|it| &it.evidence).filter(|it| it.metric == *metric);
-        let summary = earlier.metrics.iter().find(|it| it.name == *metric && it.max < Measurement::UNBOUNDED);
+        let summary = earlier.metrics.iter().find(|it| it.name == *metric && it.max < MetricValues::UNBOUNDED);
         let summarized = summary.map(|it| (it.mean, it.count));
         let origin = checked.clone().find_map(|it| it.origin.as_ref());
         let mut accepted = checked.clone().filter(|it| it.accepted && it.statistic == Some(Statistic::Change));

@@ -9,7 +9,7 @@ use soak_analysis::{
 use soak_api::{
     Reason,
     checkpoint::{ChecksState, LoadResults, Outcome, SectionStatus, StepState, StepStatus},
-    records::Measurement,
+    records::MetricValues,
     spec::{criteria::Statistic, step::InjectStep},
     unit::Dimension,
 };
@@ -90,7 +90,7 @@ impl CheckSamples {
     }
 
     /// Adds the values that a cycle has measured.
-    pub(super) fn add_cycle(&mut self, check: &CheckPlan, cycle: &SectionStatus, measurements: &[Measurement]) {
+    pub(super) fn add_cycle(&mut self, check: &CheckPlan, cycle: &SectionStatus, measurements: &[MetricValues]) {
         // Such a cycle has no measurements, so none are missing.
         if cycle.failure.as_ref().is_some_and(|failure| failure.reason == Reason::NoEffect) {
             return;
@@ -154,7 +154,7 @@ fn read(
     metric: &MetricPlan,
     statistic: Statistic,
     cycle: &SectionStatus,
-    measurements: &[Measurement],
+    measurements: &[MetricValues],
 ) -> Option<(Sketch, Sketch)> {
     match &metric.source {
         // The load has added these samples already.
@@ -173,7 +173,7 @@ fn read(
     let values = found.clone().flat_map(|it| it.values.iter().copied());
     let bounds = found.clone().flat_map(|it| &it.upper_bounds).map(|bound| (*bound, 1));
     let uses_ranks = statistic.quantile().is_some() || statistic == Statistic::Max;
-    let is_unbounded = values.clone().any(|(value, _)| value.abs() >= Measurement::UNBOUNDED);
+    let is_unbounded = values.clone().any(|(value, _)| value.abs() >= MetricValues::UNBOUNDED);
     let is_usable = found.clone().all(|it| !it.is_invalid) && (uses_ranks || !is_unbounded);
     is_usable.then(|| (values.collect(), bounds.collect()))
 }

@@ -22,7 +22,7 @@ use soak_api::{
     checkpoint::{
         CheckResult, CheckStatus, ChecksState, Evidence, LoadResults, Outcome, ProvisionalSamples, SectionStatus,
     },
-    records::Measurement,
+    records::MetricValues,
     spec::criteria::Statistic,
     text,
 };
@@ -36,7 +36,7 @@ use soak_plan::{
 pub(crate) fn add_cycle(
     plan: &Plan,
     cycle: &SectionStatus,
-    measurements: &[Measurement],
+    measurements: &[MetricValues],
     status: &mut RunState,
     context: &Context<'_>,
 ) {

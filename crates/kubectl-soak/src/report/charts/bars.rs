@@ -3,7 +3,7 @@
 
 use super::{
     plots::{PLOT_SIZE, PLOT_X, PLOT_Y, draw_grid},
-    svg::{Scale, Svg, shorten},
+    svg::{Scale, Svg},
 };
 use crate::report::format;
 use soak_api::records::RequestsRecord;
@@ -22,7 +22,7 @@ pub(crate) fn draw_values(title: &str, values: &[(&str, f64)], thresholds: &[f64
     let mut svg = Svg::new(PLOT_SIZE.0, bottom + 22.0, title);
     for (row, (name, value)) in values.iter().enumerate() {
         let (y, left, right) = (row as f64 * ROW_HEIGHT + 6.0, x.at(value.min(0.0)), x.at(value.max(0.0)));
-        svg.text("label", (X.0 - 8.0, y + 13.0), &shorten(name, 16));
+        svg.text("label", (X.0 - 8.0, y + 13.0), &soak_api::text::cut_chars(name, 16));
         if *value != 0.0 {
             svg.rect("bad", (left, y), (right - left, 18.0), "");
         }

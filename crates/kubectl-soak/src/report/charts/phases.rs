@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::svg::{Scale, Svg, shorten};
+use super::svg::{Scale, Svg};
 use crate::report::{format::duration, records::is_injection};
 use soak_api::{
     checkpoint::{Outcome, OutputValue, SectionKind},
@@ -83,7 +83,7 @@ fn draw_phase(svg: &mut Svg, scale: &Scale, y: f64, cycle: &CycleRecord, phase: 
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a small positive number of letters")]
     let letters = (width / 6.5) as usize;
     if letters >= 5 {
-        svg.text("inside", (scale.at(from) + 4.0, y + 11.5), &shorten(&phase.name, letters - 1));
+        svg.text("inside", (scale.at(from) + 4.0, y + 11.5), &soak_api::text::cut_chars(&phase.name, letters - 1));
     }
 }
 

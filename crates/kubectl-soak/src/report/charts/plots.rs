@@ -4,7 +4,7 @@ use super::svg::{Scale, Svg};
 use crate::report::{
     document::{DriftDirection, MetricReport},
     format,
-    series::Series,
+    series::CycleSeries,
 };
 use soak_analysis::percentile;
 use soak_api::records::BucketRecord;
@@ -37,8 +37,13 @@ pub(crate) fn draw_grid(svg: &mut Svg, y: &Scale, unit: &str) {
 }
 
 /// Draws a metric over the cycles, with its median, 95th percentile and drift. A band shows the central 90 % of the baseline.
-pub(crate) fn draw_series(series: &Series, metric: &MetricReport, before: Option<&Series>, limits: &[Limit]) -> String {
-    let old = before.map(Series::sorted).unwrap_or_default();
+pub(crate) fn draw_series(
+    series: &CycleSeries,
+    metric: &MetricReport,
+    before: Option<&CycleSeries>,
+    limits: &[Limit],
+) -> String {
+    let old = before.map(CycleSeries::sorted).unwrap_or_default();
     let band = percentile(&old, 0.05).zip(percentile(&old, 0.95));
     let unknown = series.unknown.iter().step_by(series.unknown.len() / MAX_POINTS + 1).copied();
     let cycles = series.cycles.iter().copied().chain(unknown.clone().map(|(cycle, _)| cycle));
@@ -88,7 +93,7 @@ pub(crate) fn draw_series(series: &Series, metric: &MetricReport, before: Option
 }
 
 /// Draws the drift as a line through the cycles in which it was measured.
-fn draw_slope(svg: &mut Svg, series: &Series, metric: &MetricReport, x: &Scale, y: &Scale) {
+fn draw_slope(svg: &mut Svg, series: &CycleSeries, metric: &MetricReport, x: &Scale, y: &Scale) {
     if !matches!(metric.drift.direction, DriftDirection::Rising | DriftDirection::Falling) {
         return;
     }
@@ -104,7 +109,7 @@ fn draw_slope(svg: &mut Svg, series: &Series, metric: &MetricReport, x: &Scale, 
 }
 
 /// Returns the indexes of the values to draw. If there are too many values, these are the minimum and the maximum of each interval.
-fn select_points(series: &Series) -> impl Iterator<Item = usize> {
+fn select_points(series: &CycleSeries) -> impl Iterator<Item = usize> {
     let count = series.values.len();
     let intervals = if count <= MAX_POINTS { count } else { MAX_POINTS / 2 };
     (0..intervals).flat_map(move |interval| {
@@ -158,7 +163,8 @@ pub(crate) fn draw_samples(name: &str, buckets: &[BucketRecord], unit: &str, lim
     let seconds = |millis: i64| millis.saturating_sub(first.start) as f64 / 1e3;
     let low = buckets.iter().map(|bucket| f64::from(bucket.min)).fold(f64::INFINITY, f64::min);
     let high = buckets.iter().map(|bucket| f64::from(bucket.max)).fold(f64::NEG_INFINITY, f64::max);
-    let lines: Vec<_> = limits.iter().map(|limit| limit.line(first.mean.into(), seconds(last.start) / 3_600.0)).collect();
+    let lines: Vec<_> =
+        limits.iter().map(|limit| limit.line(first.mean.into(), seconds(last.start) / 3_600.0)).collect();
     let (x, y) = (Scale::new((0.0, seconds(last.start)), PLOT_X), scale_with(low, high, &lines));
     let samples: u64 = buckets.iter().map(|bucket| u64::from(bucket.count)).sum();
     let title = format!("{name}: {samples} samples over {}", format::duration(seconds(last.start)));

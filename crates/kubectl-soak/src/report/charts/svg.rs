@@ -82,15 +82,6 @@ pub(crate) fn escape(text: &str) -> String {
     result
 }
 
-/// Truncates text to a maximum number of characters.
-pub(crate) fn shorten(text: &str, max_length: usize) -> String {
-    if text.chars().count() <= max_length {
-        return text.to_owned();
-    }
-    let start: String = text.chars().take(max_length.saturating_sub(1)).collect();
-    format!("{start}…")
-}
-
 /// Linear scale from values to coordinates.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scale {

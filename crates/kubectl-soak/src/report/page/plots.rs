@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use minijinja::{Value, context};
 
 use crate::report::{
-    DriftDirection, MetricReport, Report, RunRecords, Series, cause,
+    CycleSeries, DriftDirection, MetricReport, Report, RunRecords, cause,
     charts::{
         bars,
         plots::{self, Limit},
@@ -27,8 +27,8 @@ const MAX_PLOTS: usize = 48;
 pub(super) struct Plots<'a> {
     report: &'a Report,
     run: &'a RunRecords,
-    series: BTreeMap<&'a str, &'a Series>,
-    before: BTreeMap<&'a str, &'a Series>,
+    series: BTreeMap<&'a str, &'a CycleSeries>,
+    before: BTreeMap<&'a str, &'a CycleSeries>,
 }
 
 /// Returns each series of the monitors with its drift.
@@ -70,8 +70,13 @@ fn limits(CheckResult { evidence, .. }: &CheckResult) -> Vec<Limit> {
 }
 
 impl<'a> Plots<'a> {
-    pub(super) fn new(report: &'a Report, run: &'a RunRecords, series: &'a [Series], before: &'a [Series]) -> Self {
-        let by_name = |all: &'a [Series]| all.iter().map(|series| (series.name.as_str(), series)).collect();
+    pub(super) fn new(
+        report: &'a Report,
+        run: &'a RunRecords,
+        series: &'a [CycleSeries],
+        before: &'a [CycleSeries],
+    ) -> Self {
+        let by_name = |all: &'a [CycleSeries]| all.iter().map(|series| (series.name.as_str(), series)).collect();
         Self { report, run, series: by_name(series), before: by_name(before) }
     }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use crate::report::{
     charts::{
         plots::{PLOT_SIZE, PLOT_X, PLOT_Y, draw_grid, value_scale},
-        svg::{Scale, Svg, shorten},
+        svg::{Scale, Svg},
     },
     format,
 };
@@ -32,7 +32,7 @@ pub(super) const fn class(run: &SearchRun) -> &'static str {
 
 /// Shortens a value at its start, because images differ at their end.
 fn short_label(text: &str, length: usize) -> String {
-    shorten(&text.chars().rev().collect::<String>(), length).chars().rev().collect()
+    soak_api::text::cut_chars(&text.chars().rev().collect::<String>(), length).chars().rev().collect()
 }
 
 /// Draws a column for each run, and a row for each tested value or each fault.
