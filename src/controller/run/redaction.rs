@@ -21,7 +21,13 @@ use tracing::warn;
 
 use crate::controller::run::context::{RunContext, run_identity};
 use soak_actions::steps::RunIdentity;
-use soak_api::{Reason, SoakRun, checkpoint::OutputValue, limits, records::digest, text};
+use soak_api::{
+    Reason, SoakRun,
+    checkpoint::{Failure, OutputValue, PreviousAttempt},
+    limits,
+    records::digest,
+    text,
+};
 use soak_limits::{LIMITS, memory::CacheMemory};
 use soak_plan::{StepObservation, StepResult, permissions::secret_names, protocol::observations::MAX_OBSERVED_MESSAGE};
 
@@ -166,7 +172,7 @@ impl Redactor {
         if message.len() <= MAX_OBSERVED_MESSAGE {
             return text::cut(&self.redact(message), MAX_OBSERVED_MESSAGE);
         }
-        let kept = soak_api::text::head(&message, MAX_OBSERVED_MESSAGE);
+        let kept = text::head(&message, MAX_OBSERVED_MESSAGE);
         let mut is_secret = vec![false; kept.len()];
         for value in &self.0.strings {
             let searched = &message.as_bytes()[..message.len().min(kept.len() + value.len())];
@@ -301,23 +307,28 @@ impl Redactor {
     }
 }
 
-/// Removes the end of a log from the result of a step. Messages quote it after the exit code, and outputs can be parsed from it.
+/// Removes the end of a log from the result of a step. The messages about an exit code quote it, and outputs can be parsed from it.
 fn remove_log(result: &mut StepResult) {
-    let shorten = |message: &mut String| {
-        if let Some((start, rest)) = message.split_once("exit code ")
-            && let Some((code, _)) = rest.split_once(':')
-        {
-            *message = format!("{start}exit code {code}; {LOG_WITHHELD}");
+    let without_log = |code: i32| format!("exit code {code}; {LOG_WITHHELD}");
+    let Some(pods) = &mut result.failed_pods else {
+        let Some(Failure { reason, message, exit_code: Some(code), .. }) = &mut result.failure else { return };
+        match reason {
+            Reason::NonZeroExit => *message = without_log(*code),
+            Reason::InitContainerFailed => *message = format!("an init container failed with {}", without_log(*code)),
+            _ => {}
         }
+        return result.outputs.retain(|_, output| !matches!(output, OutputValue::Text(_)));
     };
-    if let Some(failure) = result.failure.as_mut().filter(|failure| failure.exit_code.is_some()) {
-        shorten(&mut failure.message);
-        result.outputs.retain(|_, output| !matches!(output, OutputValue::Text(_)));
+    pods.log.clear();
+    for attempt in &mut pods.failures {
+        if let Some(code) = attempt.exit_code {
+            attempt.message = without_log(code);
+        }
     }
-    if let Some(pods) = &mut result.failed_pods {
-        pods.log.clear();
-        pods.failures.iter_mut().for_each(|failure| shorten(&mut failure.message));
-        result.failure.iter_mut().for_each(|failure| shorten(&mut failure.message));
+    if let Some(failure) = &mut result.failure
+        && let Some(PreviousAttempt { pod: Some(pod), message, exit_code: Some(_), .. }) = pods.failures.last()
+    {
+        failure.message = format!("pod {pod} of the Job: {message}");
     }
 }
 
