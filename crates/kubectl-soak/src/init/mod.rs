@@ -9,7 +9,7 @@ mod weaknesses;
 mod workload;
 
 use minijinja::{Environment, context, syntax::SyntaxConfig};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{access::scalar, error::CliError, report::ReportError};
 use soak_api::{Duration, format, spec::load::MAX_RATE};
@@ -58,10 +58,7 @@ pub struct Soak {
 impl Soak {
     pub fn new(workload: &Workload, shape: &Shape) -> Result<Self, CliError> {
         check(workload, shape).map_err(CliError::InvalidWorkload)?;
-        let name = workload.name[..workload.name.floor_char_boundary(MAX_NAME)]
-            .replace('.', "-")
-            .trim_end_matches('-')
-            .to_owned();
+        let name = soak_api::text::head(&workload.name, MAX_NAME).replace('.', "-").trim_end_matches('-').to_owned();
         let traffic = if shape.rate == 0 { Err("--rate is 0".to_owned()) } else { Traffic::find(workload) };
         let mut hints: Vec<String> =
             weaknesses::find(workload, traffic.is_ok()).iter().map(|it| format!("Weakness: {it}")).collect();
@@ -149,9 +146,9 @@ fn render(
         workers => shape.rate.div_ceil(RATE_PER_WORKER),
         traffic => minijinja::Value::from(minijinja::value::Serde(traffic)),
         object => format!("{{apiVersion: apps/v1, kind: {}, name: {}}}", workload.kind, scalar(&workload.name)),
-        selector => flow(&workload.spec()["selector"]),
-        container => workload.container()["name"].as_str(),
-        secrets => referenced_secrets(workload.pod()).into_iter().take(32).collect::<Vec<_>>(),
+        selector => flow(&json!(workload.pods.selector)),
+        container => workload.container().map(|it| it.name.as_str()),
+        secrets => referenced_secrets(&json!(workload.pod())).into_iter().take(32).collect::<Vec<_>>(),
         restarts => workload.can_restart(),
         killed => workload.killed_pods(),
         serve => serve.to_string(),

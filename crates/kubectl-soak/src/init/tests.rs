@@ -1,12 +1,20 @@
 //! Soaks for workloads as users have them.
 
-use serde_json::json;
+use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
+use serde::de::DeserializeOwned;
 
-use super::*;
+use super::{
+    workload::{Kind, Strategy},
+    *,
+};
 use crate::{commands::validate, input::manifest};
 
 fn shape(duration: &str) -> Shape {
     Shape { duration: duration.parse().unwrap(), schedule: None, rate: 50 }
+}
+
+fn typed<T: DeserializeOwned>(object: Value) -> T {
+    serde_json::from_value(object).unwrap()
 }
 
 fn shop() -> Workload {
@@ -19,19 +27,24 @@ fn shop() -> Workload {
     let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [container]}});
     let service = |name: &str, address: &str, app: &str| {
         let ports = json!([{"name": "metrics", "port": 9_090}, {"port": 81, "targetPort": "web"}]);
-        json!({"metadata": {"name": name}, "spec": {"selector": {"app": app}, "clusterIP": address, "ports": ports}})
+        typed(
+            json!({"metadata": {"name": name}, "spec": {"selector": {"app": app}, "clusterIP": address, "ports": ports}}),
+        )
     };
     Workload {
-        kind: "Deployment",
+        kind: Kind::Deployment,
         name: "shop".into(),
         namespace: "team".into(),
-        object: json!({"spec": {"replicas": 4, "selector": {"matchLabels": labels}, "template": template}}),
+        pods: typed::<Deployment>(
+            json!({"spec": {"replicas": 4, "selector": {"matchLabels": labels}, "template": template}}),
+        )
+        .into(),
         services: vec![
             service("other", "10.0.0.1", "other"),
             service("peers", "None", "shop"),
             service("web", "10.0.0.2", "shop"),
         ],
-        budgets: vec![json!({"metadata": {"name": "shop"}, "spec": {"selector": {}, "minAvailable": "50%"}})],
+        budgets: vec![typed(json!({"metadata": {"name": "shop"}, "spec": {"selector": {}, "minAvailable": "50%"}}))],
     }
 }
 
@@ -76,10 +89,10 @@ fn schedule_has_separate_account() {
 #[test]
 fn each_weakness_names_its_step() {
     let mut workload = Workload { budgets: Vec::new(), ..shop() };
-    workload.object["spec"]["template"]["spec"]["containers"] =
-        json!([{"name": "web", "ports": [{"name": "web", "containerPort": 8_080}]}]);
-    (workload.object["spec"]["replicas"], workload.object["spec"]["strategy"]) =
-        (json!(1), json!({"type": "Recreate"}));
+    workload.pods.template.spec =
+        typed(json!({"containers": [{"name": "web", "ports": [{"name": "web", "containerPort": 8_080}]}]}));
+    workload.pods.replicas = 1;
+    workload.pods.strategy = Strategy::Recreate;
     let (run, hints) = generate(&workload, &shape("5m"));
     let weaknesses: Vec<&str> = hints.lines().filter(|line| line.starts_with("Weakness")).collect();
     let expected = [
@@ -98,12 +111,12 @@ fn each_weakness_names_its_step() {
 
 #[test]
 fn workload_without_http_or_rollouts_still_gets_soak() {
-    let mut workload = Workload { kind: "DaemonSet", ..shop() };
-    workload.services =
-        vec![json!({"metadata": {"name": "redis"}, "spec": {"selector": {"app": "shop"}, "ports": [{"port": 6_379}]}})];
-    (workload.object["spec"]["replicas"], workload.object["status"]) =
-        (Value::Null, json!({"desiredNumberScheduled": 40}));
-    workload.object["spec"]["updateStrategy"] = json!({"type": "OnDelete"});
+    let mut workload = Workload { kind: Kind::DaemonSet, ..shop() };
+    workload.services = vec![typed(
+        json!({"metadata": {"name": "redis"}, "spec": {"selector": {"app": "shop"}, "ports": [{"port": 6_379}]}}),
+    )];
+    let spec = json!({"selector": workload.pods.selector, "template": workload.pods.template, "updateStrategy": {"type": "OnDelete"}});
+    workload.pods = typed::<DaemonSet>(json!({"spec": spec, "status": {"desiredNumberScheduled": 40}})).into();
     let (run, hints) = generate(&workload, &shape("2m"));
     assert!(run["spec"]["loads"].is_null() && run["spec"]["phases"][0]["name"] == "kill");
     assert!(

@@ -22,20 +22,16 @@ pub(super) fn find(workload: &Workload, has_load: bool) -> Vec<String> {
         "The step kill measures how long it lasts.",
     );
     add(
-        container["readinessProbe"].is_null(),
+        container.is_none_or(|it| it.readiness_probe.is_none()),
         "There is no readiness probe, so new pods get requests too early",
         &fails(restart),
     );
     add(
-        has_load && container["lifecycle"]["preStop"].is_null(),
+        has_load && container.and_then(|it| it.lifecycle.as_ref()).is_none_or(|it| it.pre_stop.is_none()),
         "There is no preStop hook, so a pod can stop while the Service still sends it requests",
         &fails(restart),
     );
-    let unavailable = &workload.strategy()["rollingUpdate"]["maxUnavailable"];
-    let stops_all = workload.strategy()["type"] == "Recreate"
-        || *unavailable == "100%"
-        || replicas > 1 && unavailable.as_u64() >= Some(replicas);
-    add(stops_all, "The update strategy stops all pods at the same time", &fails(restart));
+    add(workload.updates_all_at_once(), "The update strategy stops all pods at the same time", &fails(restart));
     add(
         !workload.can_restart(),
         "A change of the template replaces no pod, so the soak has no rolling restart",

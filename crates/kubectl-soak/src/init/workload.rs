@@ -1,9 +1,18 @@
 //! A workload with the Services and disruption budgets of its pods.
 
-use std::{collections::BTreeMap, str::FromStr};
+use std::{fmt::Debug, str::FromStr};
 
-use kube::core::{ApiResource, GroupVersionKind, SelectorExt};
-use serde_json::{Value, json};
+use k8s_openapi::{
+    NamespaceResourceScope,
+    api::{
+        apps::v1::{DaemonSet, Deployment, StatefulSet},
+        core::v1::{Container, PodSpec, PodTemplateSpec, ResourceRequirements, Service},
+        policy::v1::PodDisruptionBudget,
+    },
+    apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
+};
+use kube::{Resource, core::SelectorExt};
+use serde::de::DeserializeOwned;
 
 use crate::{
     cluster::{self, Cluster, ClusterError},
@@ -14,14 +23,21 @@ use soak_expr::parse_quantity;
 use soak_net::cluster::object::is_path_segment;
 
 /// Kinds of workloads, each with its short name in kubectl.
-const KINDS: [(&str, &str); 3] = [("Deployment", "deploy"), ("StatefulSet", "sts"), ("DaemonSet", "ds")];
+const KINDS: [(Kind, &str); 3] = [(Kind::Deployment, "deploy"), (Kind::StatefulSet, "sts"), (Kind::DaemonSet, "ds")];
 /// Number of targets that the operator allows by default.
 const MAX_KILLED: u64 = 16;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+pub(super) enum Kind {
+    Deployment,
+    StatefulSet,
+    DaemonSet,
+}
 
 /// Workload on the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WorkloadRef {
-    kind: &'static str,
+    kind: Kind,
     name: String,
 }
 
@@ -35,92 +51,181 @@ impl FromStr for WorkloadRef {
         let singular = given.strip_suffix('s').unwrap_or(given);
         let (kind, _) = KINDS
             .into_iter()
-            .find(|(kind, short)| kind.eq_ignore_ascii_case(singular) || *short == given)
+            .find(|(kind, short)| kind.to_string().eq_ignore_ascii_case(singular) || *short == given)
             .ok_or(EXPECTED)?;
         Ok(Self { kind, name: name.to_owned() })
     }
 }
 
+/// Way in which a change of the template replaces the pods.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Strategy {
+    Rolling { max_unavailable: Option<IntOrString> },
+    Recreate,
+    OnDelete,
+}
+
+impl Strategy {
+    fn new(type_: Option<&str>, max_unavailable: Option<IntOrString>) -> Self {
+        match type_ {
+            Some("Recreate") => Self::Recreate,
+            Some("OnDelete") => Self::OnDelete,
+            _ => Self::Rolling { max_unavailable },
+        }
+    }
+}
+
+/// Fields that all kinds of workloads have.
+#[derive(Clone, Debug)]
+pub(super) struct Pods {
+    pub selector: LabelSelector,
+    pub template: PodTemplateSpec,
+    pub replicas: i32,
+    pub strategy: Strategy,
+    pub is_paused: bool,
+}
+
+impl From<Deployment> for Pods {
+    fn from(Deployment { spec, .. }: Deployment) -> Self {
+        let strategy = spec.strategy.unwrap_or_default();
+        Self {
+            selector: spec.selector,
+            template: spec.template,
+            replicas: spec.replicas.unwrap_or(0),
+            strategy: Strategy::new(
+                strategy.type_.as_deref(),
+                strategy.rolling_update.and_then(|it| it.max_unavailable),
+            ),
+            is_paused: spec.paused == Some(true),
+        }
+    }
+}
+
+impl From<StatefulSet> for Pods {
+    fn from(StatefulSet { spec, .. }: StatefulSet) -> Self {
+        let strategy = spec.update_strategy.unwrap_or_default();
+        Self {
+            selector: spec.selector,
+            template: spec.template,
+            replicas: spec.replicas.unwrap_or(0),
+            strategy: Strategy::new(
+                strategy.type_.as_deref(),
+                strategy.rolling_update.and_then(|it| it.max_unavailable),
+            ),
+            is_paused: false,
+        }
+    }
+}
+
+impl From<DaemonSet> for Pods {
+    fn from(DaemonSet { spec, status, .. }: DaemonSet) -> Self {
+        let strategy = spec.update_strategy.unwrap_or_default();
+        Self {
+            selector: spec.selector,
+            template: spec.template,
+            replicas: status.map_or(0, |status| status.desired_number_scheduled),
+            strategy: Strategy::new(
+                strategy.type_.as_deref(),
+                strategy.rolling_update.and_then(|it| it.max_unavailable),
+            ),
+            is_paused: false,
+        }
+    }
+}
+
+async fn read_pods<K>(cluster: &Cluster, name: &str) -> Result<Option<Pods>, ClusterError>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned + Into<Pods>,
+{
+    Ok(cluster.api::<K>().get_opt(name).await?.map(Into::into))
+}
+
 /// Workload with the other objects of its namespace.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Workload {
-    pub(super) kind: &'static str,
+    pub(super) kind: Kind,
     pub(super) name: String,
     pub(super) namespace: String,
-    pub(super) object: Value,
-    pub(super) services: Vec<Value>,
-    pub(super) budgets: Vec<Value>,
+    pub(super) pods: Pods,
+    pub(super) services: Vec<Service>,
+    pub(super) budgets: Vec<PodDisruptionBudget>,
 }
 
 impl Workload {
     pub async fn read(cluster: &Cluster, WorkloadRef { kind, name }: &WorkloadRef) -> Result<Self, CliError> {
-        let api = |group, kind| cluster.dynamic_api(&ApiResource::from_gvk(&GroupVersionKind::gvk(group, "v1", kind)));
-        let list = async |group, kind| {
-            cluster::list(&api(group, kind), "").await.map(|all| all.iter().map(|it| json!(it)).collect())
-        };
         let namespace = cluster.namespace().to_owned();
-        let Some(object) = api("apps", kind).get_opt(name).await.map_err(ClusterError::from)? else {
+        let pods = match kind {
+            Kind::Deployment => read_pods::<Deployment>(cluster, name).await?,
+            Kind::StatefulSet => read_pods::<StatefulSet>(cluster, name).await?,
+            Kind::DaemonSet => read_pods::<DaemonSet>(cluster, name).await?,
+        };
+        let Some(pods) = pods else {
             return Err(CliError::InvalidWorkload(format!(
                 "{kind} {name} not found in namespace {namespace}; select its namespace with --namespace"
             )));
         };
-        let (services, budgets) = (list("", "Service").await?, list("policy", "PodDisruptionBudget").await?);
-        Ok(Self { kind, name: name.clone(), namespace, object: json!(object), services, budgets })
-    }
-
-    pub(super) fn spec(&self) -> &Value {
-        &self.object["spec"]
+        let services = cluster::list(&cluster.api(), "").await?;
+        let budgets = cluster::list(&cluster.api(), "").await?;
+        Ok(Self { kind: *kind, name: name.clone(), namespace, pods, services, budgets })
     }
 
     /// Returns the spec of the pods.
-    pub(super) fn pod(&self) -> &Value {
-        &self.spec()["template"]["spec"]
+    pub(super) const fn pod(&self) -> Option<&PodSpec> {
+        self.pods.template.spec.as_ref()
     }
 
-    pub(super) fn containers(&self) -> impl Iterator<Item = &Value> + Clone {
-        self.pod()["containers"].as_array().into_iter().flatten()
+    pub(super) fn containers(&self) -> &[Container] {
+        self.pod().map_or(&[], |pod| &pod.containers)
     }
 
     /// Returns the container of the application, which is the one that kubectl chooses.
-    pub(super) fn container(&self) -> &Value {
-        let default = &self.spec()["template"]["metadata"]["annotations"]["kubectl.kubernetes.io/default-container"];
-        self.containers().find(|container| container["name"] == *default).unwrap_or(&self.pod()["containers"][0])
+    pub(super) fn container(&self) -> Option<&Container> {
+        let annotations = self.pods.template.metadata.as_ref().and_then(|metadata| metadata.annotations.as_ref());
+        let default = annotations.and_then(|it| it.get("kubectl.kubernetes.io/default-container"));
+        self.containers().iter().find(|container| Some(&container.name) == default).or(self.containers().first())
     }
 
     pub(super) fn replicas(&self) -> u64 {
-        self.spec()["replicas"].as_u64().or(self.object["status"]["desiredNumberScheduled"].as_u64()).unwrap_or(0)
+        self.pods.replicas.try_into().unwrap_or(0)
     }
 
     pub(super) fn memory_limit(&self) -> Option<f64> {
-        let limit = |parent: &Value| parse_quantity(parent["resources"]["limits"]["memory"].as_str()?);
-        limit(self.container()).or_else(|| limit(self.pod()))
-    }
-
-    /// Returns the strategy for updates.
-    pub(super) fn strategy(&self) -> &Value {
-        self.spec().get("strategy").unwrap_or(&self.spec()["updateStrategy"])
+        let limit = |resources: &ResourceRequirements| parse_quantity(&resources.limits.as_ref()?.get("memory")?.0);
+        let of_container = self.container().and_then(|container| limit(container.resources.as_ref()?));
+        of_container.or_else(|| limit(self.pod()?.resources.as_ref()?))
     }
 
     /// Returns whether a change of the template replaces the pods.
     pub(super) fn can_restart(&self) -> bool {
-        self.strategy()["type"] != "OnDelete" && self.spec()["paused"] != true
+        self.pods.strategy != Strategy::OnDelete && !self.pods.is_paused
+    }
+
+    /// Returns whether an update stops all pods at the same time.
+    pub(super) fn updates_all_at_once(&self) -> bool {
+        match &self.pods.strategy {
+            Strategy::Recreate => true,
+            Strategy::Rolling { max_unavailable: Some(IntOrString::String(share)) } => share == "100%",
+            Strategy::Rolling { max_unavailable: Some(IntOrString::Int(pods)) } => {
+                self.pods.replicas > 1 && *pods >= self.pods.replicas
+            }
+            Strategy::Rolling { max_unavailable: None } | Strategy::OnDelete => false,
+        }
     }
 
     /// Returns whether a label selector selects the pods.
-    pub(super) fn is_selected_by(&self, selector: &Value) -> bool {
-        let labels: BTreeMap<String, String> =
-            serde_json::from_value(self.spec()["template"]["metadata"]["labels"].clone()).unwrap_or_default();
-        let selector = serde_json::from_value(selector.clone()).ok().and_then(|it| selector::parse(&it).ok());
-        selector.is_some_and(|selector| selector.matches(&labels))
+    pub(super) fn is_selected_by(&self, selector: &LabelSelector) -> bool {
+        let labels = self.pods.template.metadata.as_ref().and_then(|metadata| metadata.labels.clone());
+        selector::parse(selector).is_ok_and(|selector| selector.matches(&labels.unwrap_or_default()))
     }
 
     /// Returns the name of the disruption budget of the pods, and how many of them it allows to be down.
     pub(super) fn budget(&self) -> Option<(&str, u64)> {
-        let budget = self.budgets.iter().find(|budget| self.is_selected_by(&budget["spec"]["selector"]))?;
-        let by_minimum =
-            self.count(&budget["spec"]["minAvailable"]).map(|minimum| self.replicas().saturating_sub(minimum));
-        let allowed = self.count(&budget["spec"]["maxUnavailable"]).or(by_minimum).unwrap_or(self.replicas());
-        Some((budget["metadata"]["name"].as_str()?, allowed))
+        let mut budgets = self.budgets.iter().filter_map(|it| it.metadata.name.as_deref().zip(it.spec.as_ref()));
+        let (name, budget) =
+            budgets.find(|(_, spec)| spec.selector.as_ref().is_some_and(|it| self.is_selected_by(it)))?;
+        let by_maximum = budget.max_unavailable.as_ref().and_then(|maximum| self.count(maximum));
+        let minimum = budget.min_available.as_ref().and_then(|minimum| self.count(minimum));
+        Some((name, by_maximum.unwrap_or(self.replicas().saturating_sub(minimum.unwrap_or(0)))))
     }
 
     /// Returns how many pods the soak deletes at the same time: as many as the budget allows, and at least one.
@@ -129,8 +234,13 @@ impl Workload {
     }
 
     /// Returns the number of pods for a number or a percentage, rounded up.
-    fn count(&self, value: &Value) -> Option<u64> {
-        let percent = || value.as_str()?.strip_suffix('%')?.parse::<u64>().ok();
-        value.as_u64().or_else(|| Some(percent()?.saturating_mul(self.replicas()).div_ceil(100)))
+    fn count(&self, value: &IntOrString) -> Option<u64> {
+        match value {
+            IntOrString::Int(pods) => (*pods).try_into().ok(),
+            IntOrString::String(share) => {
+                let percent: u64 = share.strip_suffix('%')?.parse().ok()?;
+                Some(percent.saturating_mul(self.replicas()).div_ceil(100))
+            }
+        }
     }
 }
