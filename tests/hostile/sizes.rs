@@ -85,7 +85,7 @@ fn stored_manifest_of_small_objects_is_rejected() {
     let large = object(&spec(&small_objects(1_200_000)));
     bounded("injection with a manifest of small objects", || {
         let cached: Cached<FailureInjection> = serde_json::from_str(&large).unwrap();
-        assert!(cached.parse().unwrap_err().contains("spec"), "the manifest is too large");
+        assert!(cached.parse().unwrap_err().to_string().contains("spec"), "the manifest is too large");
         let rest = cached.parse_short_fields().unwrap();
         assert_eq!(rest.spec.service_account_name, "soak", "a fault is reverted as the service account");
         assert!(cached.without_spec().status.is_some(), "the journal remains readable");

@@ -198,6 +198,7 @@ fn built(shape: &SectionShape) -> CycleRecord {
         steps.push(step(step_shape, pod));
     }
     let failure = Failure {
+        cause: Box::default(),
         injection: None,
         reason: "r".repeat(crate::text::REASON).into(),
         message: text("\"", shape.message),
