@@ -68,22 +68,18 @@ spec:
                 nullable: true
                 type: string
               cleanup:
-                description: Steps to run at the end of the run, even if it failed, was aborted or is being deleted. A failed step doesn't prevent the next ones.
+                description: Steps to run at the end of the run, even if it failed, was aborted or is being deleted. A failed step doesn't prevent the next ones. For the fields of a step, see `kubectl explain soakrun.spec.phases.steps`.
                 items:
-                  description: Step of a phase.
                   properties:
                     apply:
-                      description: Object to create or change with server-side apply.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         deleteAfter:
                           default: Run
-                          description: 'Scope after which the object is deleted if this step created it: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.'
                           enum:
                           - Phase
                           - Cycle
@@ -91,14 +87,11 @@ spec:
                           - Never
                           type: string
                         force:
-                          description: Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
                           type: boolean
                         manifest:
-                          description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
@@ -106,21 +99,16 @@ spec:
                       - manifest
                       type: object
                     assert:
-                      description: Conditions to check once.
                       nullable: true
                       properties:
                         conditions:
-                          description: Conditions to check, in order.
                           items:
-                            description: Condition with the message for its failure.
                             properties:
                               expression:
-                                description: CEL condition that must be true. It can also read the samples of monitors as `monitors.NAME`, which has `samples`, `minimum`, `mean`, `maximum` and `alerts`.
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
                               message:
-                                description: Message of the failure, which can contain `${...}`. By default, it quotes the condition.
                                 maxLength: 1024
                                 minLength: 1
                                 nullable: true
@@ -135,10 +123,8 @@ spec:
                       - conditions
                       type: object
                     background:
-                      description: Whether the step runs in the background, while the next steps run. It is stopped after the last one. A pod then fails only if it exits with an error, and a `wait` step fails if its condition is not met.
                       type: boolean
                     continueOnFailure:
-                      description: Whether the phase continues if the step fails. The phase can then succeed.
                       type: boolean
                     delete:
                       anyOf:
@@ -146,38 +132,30 @@ spec:
                         - objectRef
                       - required:
                         - resource
-                      description: Object to delete.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         ignoreNotFound:
                           default: true
-                          description: Whether the step succeeds if the object doesn't exist. Defaults to `true`.
                           type: boolean
                         objectRef:
-                          description: Object to delete.
                           properties:
                             apiVersion:
-                              description: API version of the object, such as `apps/v1`.
                               maxLength: 317
                               minLength: 1
                               type: string
                             kind:
-                              description: Kind of the object, such as `StatefulSet`.
                               maxLength: 63
                               minLength: 1
                               type: string
                             name:
-                              description: Name of the object.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             namespace:
-                              description: Namespace of the object. Defaults to the namespace of the run or injection.
                               maxLength: 1024
                               nullable: true
                               type: string
@@ -187,7 +165,6 @@ spec:
                           - name
                           type: object
                         resource:
-                          description: 'Deprecated: use objectRef.'
                           properties:
                             apiVersion:
                               maxLength: 317
@@ -211,57 +188,46 @@ spec:
                           - name
                           type: object
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         wait:
                           default: true
-                          description: Whether to wait until the object no longer exists. Defaults to `true`.
                           type: boolean
                       type: object
                     failFast:
-                      description: Whether a failed step of a parallel group stops the others. Defaults to `true`. If `false`, the others finish before the phase fails.
                       nullable: true
                       type: boolean
                     forEach:
-                      description: Items for which the step runs, one after the other. Its expressions read the item as `item`. The steps for the items are called `STEP/ITEM`, or `STEP/1`, `STEP/2` and so on if an item can't be a name. Not for parallel groups.
                       nullable: true
                       properties:
                         items:
-                          description: List of items. Each can contain parameters, as in `${params.NAME}`.
                           items:
                             maxLength: 1024
                             type: string
                           maxItems: 64
                           type: array
                         parameter:
-                          description: Name of a parameter that contains the items, separated by commas. If it is empty, the step doesn't run.
                           maxLength: 63
                           minLength: 1
                           nullable: true
                           type: string
                         step:
-                          description: Name of an earlier `list` step. The items are the names of the listed objects. The steps for these items are called `STEP/1`, `STEP/2` and so on.
                           maxLength: 40
                           minLength: 1
                           nullable: true
                           type: string
                       type: object
                     http:
-                      description: HTTP request that the operator sends.
                       nullable: true
                       properties:
                         auth:
-                          description: Credentials from a Secret, which the service account must be able to read.
                           nullable: true
                           properties:
                             basic:
-                              description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
                               nullable: true
                               properties:
                                 secretName:
-                                  description: Name of the Secret.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -269,20 +235,16 @@ spec:
                               - secretName
                               type: object
                             bearerToken:
-                              description: Secret with a bearer token.
                               nullable: true
                               properties:
                                 configMapKeyRef:
-                                  description: Key of a ConfigMap.
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     name:
-                                      description: Name of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -291,16 +253,13 @@ spec:
                                   - name
                                   type: object
                                 secretKeyRef:
-                                  description: Key of a Secret.
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     name:
-                                      description: Name of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -311,56 +270,44 @@ spec:
                               type: object
                           type: object
                         body:
-                          description: Body of the request.
                           maxLength: 65536
                           nullable: true
                           type: string
                         caBundle:
-                          description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                           maxLength: 65536
                           nullable: true
                           type: string
                         cluster:
-                          description: Role or cluster of `service`. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         expect:
-                          description: 'Deprecated: use successCondition.'
                           maxLength: 4096
                           minLength: 1
                           nullable: true
                           type: string
                         headers:
-                          description: HTTP headers of the request.
                           items:
-                            description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                             properties:
                               name:
-                                description: Name of the header.
                                 maxLength: 256
                                 minLength: 1
                                 type: string
                               value:
-                                description: Value of the header.
                                 maxLength: 4096
                                 nullable: true
                                 type: string
                               valueFrom:
-                                description: Secret or ConfigMap with the value of the header.
                                 nullable: true
                                 properties:
                                   configMapKeyRef:
-                                    description: Key of a ConfigMap.
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
                                       name:
-                                        description: Name of the object.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -369,16 +316,13 @@ spec:
                                     - name
                                     type: object
                                   secretKeyRef:
-                                    description: Key of a Secret.
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
                                       name:
-                                        description: Name of the object.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -396,36 +340,29 @@ spec:
                           - name
                           x-kubernetes-list-type: map
                         method:
-                          description: 'HTTP method: `GET` (default), `HEAD`, `POST`, `PUT`, `PATCH` or `DELETE`.'
                           nullable: true
                           pattern: ^(GET|HEAD|POST|PUT|PATCH|DELETE)$
                           type: string
                         service:
-                          description: Service to which the API server of its cluster forwards the request. This also works on other clusters.
                           nullable: true
                           properties:
                             name:
-                              description: Name of the Service.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             namespace:
-                              description: Namespace of the Service. Defaults to the namespace of the run.
                               maxLength: 1024
                               nullable: true
                               type: string
                             path:
-                              description: Path of the request, such as `/orders?state=open`. Defaults to `/`.
                               maxLength: 2048
                               nullable: true
                               type: string
                             port:
-                              description: Number or name of the Service's port.
                               maxLength: 1024
                               minimum: 0.0
                               x-kubernetes-int-or-string: true
                             scheme:
-                              description: 'Protocol of the port: `HTTP` (default) or `HTTPS`. The API server does not verify the certificate of the Service.'
                               enum:
                               - HTTP
                               - HTTPS
@@ -435,35 +372,28 @@ spec:
                           - port
                           type: object
                         successCondition:
-                          description: CEL condition on `response` under which the step succeeds. `response` has `status`, `headers`, `body`, `json` and `durationMilliseconds`. Defaults to `response.status < 400`.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
                           type: string
                         tls:
-                          description: Certificates for a URL with the scheme `https`.
                           nullable: true
                           properties:
                             caBundle:
-                              description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                               maxLength: 65536
                               nullable: true
                               type: string
                             caBundleFrom:
-                              description: Secret or ConfigMap with these certificates, instead of `caBundle`.
                               nullable: true
                               properties:
                                 configMapKeyRef:
-                                  description: Key of a ConfigMap.
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     name:
-                                      description: Name of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -472,16 +402,13 @@ spec:
                                   - name
                                   type: object
                                 secretKeyRef:
-                                  description: Key of a Secret.
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     name:
-                                      description: Name of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -491,11 +418,9 @@ spec:
                                   type: object
                               type: object
                             clientCertificate:
-                              description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
                               nullable: true
                               properties:
                                 secretName:
-                                  description: Name of the Secret.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -503,62 +428,50 @@ spec:
                               - secretName
                               type: object
                             insecureSkipVerify:
-                              description: Whether to accept any certificate of the server, such as a self-signed one.
                               type: boolean
                             serverName:
-                              description: Name that the certificate of the server must have. Defaults to the host of the URL.
                               maxLength: 253
                               minLength: 1
                               nullable: true
                               type: string
                           type: object
                         url:
-                          description: URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
                           maxLength: 2048
                           minLength: 1
                           nullable: true
                           type: string
                       type: object
                     inject:
-                      description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the fault is injected. Defaults to the operator's cluster. The `FailureInjection` itself is always created in the namespace of the run.
                           maxLength: 40
                           nullable: true
                           type: string
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         template:
-                          description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                       required:
                       - template
                       type: object
                     job:
-                      description: Job to run, for steps that need completions, parallelism or a pod failure policy.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         metadata:
-                          description: Metadata of the Job. Only `labels` and `annotations` are used.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         spec:
-                          description: Spec of the Job.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
@@ -566,7 +479,6 @@ spec:
                       - spec
                       type: object
                     jobTemplate:
-                      description: 'Deprecated: use job.'
                       nullable: true
                       properties:
                         cluster:
@@ -587,48 +499,38 @@ spec:
                       - spec
                       type: object
                     list:
-                      description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                       nullable: true
                       properties:
                         apiVersion:
-                          description: API version of the objects, such as `apps/v1`.
                           maxLength: 317
                           minLength: 1
                           type: string
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         kind:
-                          description: Kind of the objects, such as `StatefulSet`.
                           maxLength: 63
                           minLength: 1
                           type: string
                         limit:
                           default: 16
-                          description: Maximum number of objects, from 1 to 64. If there are more, the step fails. Defaults to 16.
                           maximum: 64.0
                           minimum: 1.0
                           type: integer
                         namespace:
-                          description: Namespace of the objects. Defaults to the namespace of the run.
                           maxLength: 1024
                           nullable: true
                           type: string
                         selector:
-                          description: Label selector for the objects. Defaults to all objects of the kind.
                           properties:
                             matchExpressions:
-                              description: Requirements that the labels of the objects must meet.
                               items:
                                 properties:
                                   key:
-                                    description: Key of the label.
                                     maxLength: 1024
                                     type: string
                                   operator:
-                                    description: How the label is compared with the values.
                                     enum:
                                     - In
                                     - NotIn
@@ -636,7 +538,6 @@ spec:
                                     - DoesNotExist
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
                                     items:
                                       maxLength: 1024
                                       type: string
@@ -652,7 +553,6 @@ spec:
                               additionalProperties:
                                 maxLength: 1024
                                 type: string
-                              description: Labels that the objects must have.
                               maxProperties: 32
                               type: object
                           type: object
@@ -661,29 +561,23 @@ spec:
                       - kind
                       type: object
                     load:
-                      description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
                       nullable: true
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                     name:
-                      description: Name of the step. It must be unique within the phase.
                       maxLength: 40
                       minLength: 1
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     outputs:
-                      description: Values that the step returns from its object or response. Pods write them to `outputsFile` instead.
                       items:
-                        description: Value that a step returns.
                         properties:
                           name:
-                            description: Name of the output. Later expressions read its value as `steps.STEP.outputs.NAME`.
                             maxLength: 63
                             minLength: 1
                             pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                             type: string
                           value:
-                            description: CEL expression for the value, which must be a number, a boolean or a string. It can read `object`, the object of the step, or in an `http` step `response`.
                             maxLength: 4096
                             minLength: 1
                             type: string
@@ -697,22 +591,17 @@ spec:
                       - name
                       x-kubernetes-list-type: map
                     parallel:
-                      description: Steps that start together, up to 16. The next step starts after all of them have finished.
                       items:
-                        description: Member of a parallel group.
                         properties:
                           apply:
-                            description: Object to create or change with server-side apply.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               deleteAfter:
                                 default: Run
-                                description: 'Scope after which the object is deleted if this step created it: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.'
                                 enum:
                                 - Phase
                                 - Cycle
@@ -720,14 +609,11 @@ spec:
                                 - Never
                                 type: string
                               force:
-                                description: Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
                                 type: boolean
                               manifest:
-                                description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
@@ -735,21 +621,16 @@ spec:
                             - manifest
                             type: object
                           assert:
-                            description: Conditions to check once.
                             nullable: true
                             properties:
                               conditions:
-                                description: Conditions to check, in order.
                                 items:
-                                  description: Condition with the message for its failure.
                                   properties:
                                     expression:
-                                      description: CEL condition that must be true. It can also read the samples of monitors as `monitors.NAME`, which has `samples`, `minimum`, `mean`, `maximum` and `alerts`.
                                       maxLength: 4096
                                       minLength: 1
                                       type: string
                                     message:
-                                      description: Message of the failure, which can contain `${...}`. By default, it quotes the condition.
                                       maxLength: 1024
                                       minLength: 1
                                       nullable: true
@@ -764,7 +645,6 @@ spec:
                             - conditions
                             type: object
                           continueOnFailure:
-                            description: Whether the phase continues if the step fails. The phase can then succeed.
                             type: boolean
                           delete:
                             anyOf:
@@ -772,38 +652,30 @@ spec:
                               - objectRef
                             - required:
                               - resource
-                            description: Object to delete.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               ignoreNotFound:
                                 default: true
-                                description: Whether the step succeeds if the object doesn't exist. Defaults to `true`.
                                 type: boolean
                               objectRef:
-                                description: Object to delete.
                                 properties:
                                   apiVersion:
-                                    description: API version of the object, such as `apps/v1`.
                                     maxLength: 317
                                     minLength: 1
                                     type: string
                                   kind:
-                                    description: Kind of the object, such as `StatefulSet`.
                                     maxLength: 63
                                     minLength: 1
                                     type: string
                                   name:
-                                    description: Name of the object.
                                     maxLength: 1024
                                     minLength: 1
                                     type: string
                                   namespace:
-                                    description: Namespace of the object. Defaults to the namespace of the run or injection.
                                     maxLength: 1024
                                     nullable: true
                                     type: string
@@ -813,7 +685,6 @@ spec:
                                 - name
                                 type: object
                               resource:
-                                description: 'Deprecated: use objectRef.'
                                 properties:
                                   apiVersion:
                                     maxLength: 317
@@ -837,29 +708,23 @@ spec:
                                 - name
                                 type: object
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               wait:
                                 default: true
-                                description: Whether to wait until the object no longer exists. Defaults to `true`.
                                 type: boolean
                             type: object
                           http:
-                            description: HTTP request that the operator sends.
                             nullable: true
                             properties:
                               auth:
-                                description: Credentials from a Secret, which the service account must be able to read.
                                 nullable: true
                                 properties:
                                   basic:
-                                    description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
                                     nullable: true
                                     properties:
                                       secretName:
-                                        description: Name of the Secret.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -867,20 +732,16 @@ spec:
                                     - secretName
                                     type: object
                                   bearerToken:
-                                    description: Secret with a bearer token.
                                     nullable: true
                                     properties:
                                       configMapKeyRef:
-                                        description: Key of a ConfigMap.
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
                                           name:
-                                            description: Name of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -889,16 +750,13 @@ spec:
                                         - name
                                         type: object
                                       secretKeyRef:
-                                        description: Key of a Secret.
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
                                           name:
-                                            description: Name of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -909,56 +767,44 @@ spec:
                                     type: object
                                 type: object
                               body:
-                                description: Body of the request.
                                 maxLength: 65536
                                 nullable: true
                                 type: string
                               caBundle:
-                                description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                                 maxLength: 65536
                                 nullable: true
                                 type: string
                               cluster:
-                                description: Role or cluster of `service`. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               expect:
-                                description: 'Deprecated: use successCondition.'
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
                                 type: string
                               headers:
-                                description: HTTP headers of the request.
                                 items:
-                                  description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                                   properties:
                                     name:
-                                      description: Name of the header.
                                       maxLength: 256
                                       minLength: 1
                                       type: string
                                     value:
-                                      description: Value of the header.
                                       maxLength: 4096
                                       nullable: true
                                       type: string
                                     valueFrom:
-                                      description: Secret or ConfigMap with the value of the header.
                                       nullable: true
                                       properties:
                                         configMapKeyRef:
-                                          description: Key of a ConfigMap.
                                           nullable: true
                                           properties:
                                             key:
-                                              description: Key in the data of the object.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
                                             name:
-                                              description: Name of the object.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
@@ -967,16 +813,13 @@ spec:
                                           - name
                                           type: object
                                         secretKeyRef:
-                                          description: Key of a Secret.
                                           nullable: true
                                           properties:
                                             key:
-                                              description: Key in the data of the object.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
                                             name:
-                                              description: Name of the object.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
@@ -994,36 +837,29 @@ spec:
                                 - name
                                 x-kubernetes-list-type: map
                               method:
-                                description: 'HTTP method: `GET` (default), `HEAD`, `POST`, `PUT`, `PATCH` or `DELETE`.'
                                 nullable: true
                                 pattern: ^(GET|HEAD|POST|PUT|PATCH|DELETE)$
                                 type: string
                               service:
-                                description: Service to which the API server of its cluster forwards the request. This also works on other clusters.
                                 nullable: true
                                 properties:
                                   name:
-                                    description: Name of the Service.
                                     maxLength: 1024
                                     minLength: 1
                                     type: string
                                   namespace:
-                                    description: Namespace of the Service. Defaults to the namespace of the run.
                                     maxLength: 1024
                                     nullable: true
                                     type: string
                                   path:
-                                    description: Path of the request, such as `/orders?state=open`. Defaults to `/`.
                                     maxLength: 2048
                                     nullable: true
                                     type: string
                                   port:
-                                    description: Number or name of the Service's port.
                                     maxLength: 1024
                                     minimum: 0.0
                                     x-kubernetes-int-or-string: true
                                   scheme:
-                                    description: 'Protocol of the port: `HTTP` (default) or `HTTPS`. The API server does not verify the certificate of the Service.'
                                     enum:
                                     - HTTP
                                     - HTTPS
@@ -1033,35 +869,28 @@ spec:
                                 - port
                                 type: object
                               successCondition:
-                                description: CEL condition on `response` under which the step succeeds. `response` has `status`, `headers`, `body`, `json` and `durationMilliseconds`. Defaults to `response.status < 400`.
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
                                 type: string
                               tls:
-                                description: Certificates for a URL with the scheme `https`.
                                 nullable: true
                                 properties:
                                   caBundle:
-                                    description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                                     maxLength: 65536
                                     nullable: true
                                     type: string
                                   caBundleFrom:
-                                    description: Secret or ConfigMap with these certificates, instead of `caBundle`.
                                     nullable: true
                                     properties:
                                       configMapKeyRef:
-                                        description: Key of a ConfigMap.
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
                                           name:
-                                            description: Name of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -1070,16 +899,13 @@ spec:
                                         - name
                                         type: object
                                       secretKeyRef:
-                                        description: Key of a Secret.
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
                                           name:
-                                            description: Name of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -1089,11 +915,9 @@ spec:
                                         type: object
                                     type: object
                                   clientCertificate:
-                                    description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
                                     nullable: true
                                     properties:
                                       secretName:
-                                        description: Name of the Secret.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -1101,62 +925,50 @@ spec:
                                     - secretName
                                     type: object
                                   insecureSkipVerify:
-                                    description: Whether to accept any certificate of the server, such as a self-signed one.
                                     type: boolean
                                   serverName:
-                                    description: Name that the certificate of the server must have. Defaults to the host of the URL.
                                     maxLength: 253
                                     minLength: 1
                                     nullable: true
                                     type: string
                                 type: object
                               url:
-                                description: URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
                                 maxLength: 2048
                                 minLength: 1
                                 nullable: true
                                 type: string
                             type: object
                           inject:
-                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the fault is injected. Defaults to the operator's cluster. The `FailureInjection` itself is always created in the namespace of the run.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               template:
-                                description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             required:
                             - template
                             type: object
                           job:
-                            description: Job to run, for steps that need completions, parallelism or a pod failure policy.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               metadata:
-                                description: Metadata of the Job. Only `labels` and `annotations` are used.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               spec:
-                                description: Spec of the Job.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
@@ -1164,7 +976,6 @@ spec:
                             - spec
                             type: object
                           jobTemplate:
-                            description: 'Deprecated: use job.'
                             nullable: true
                             properties:
                               cluster:
@@ -1185,48 +996,38 @@ spec:
                             - spec
                             type: object
                           list:
-                            description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                             nullable: true
                             properties:
                               apiVersion:
-                                description: API version of the objects, such as `apps/v1`.
                                 maxLength: 317
                                 minLength: 1
                                 type: string
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               kind:
-                                description: Kind of the objects, such as `StatefulSet`.
                                 maxLength: 63
                                 minLength: 1
                                 type: string
                               limit:
                                 default: 16
-                                description: Maximum number of objects, from 1 to 64. If there are more, the step fails. Defaults to 16.
                                 maximum: 64.0
                                 minimum: 1.0
                                 type: integer
                               namespace:
-                                description: Namespace of the objects. Defaults to the namespace of the run.
                                 maxLength: 1024
                                 nullable: true
                                 type: string
                               selector:
-                                description: Label selector for the objects. Defaults to all objects of the kind.
                                 properties:
                                   matchExpressions:
-                                    description: Requirements that the labels of the objects must meet.
                                     items:
                                       properties:
                                         key:
-                                          description: Key of the label.
                                           maxLength: 1024
                                           type: string
                                         operator:
-                                          description: How the label is compared with the values.
                                           enum:
                                           - In
                                           - NotIn
@@ -1234,7 +1035,6 @@ spec:
                                           - DoesNotExist
                                           type: string
                                         values:
-                                          description: Values for `In` and `NotIn`.
                                           items:
                                             maxLength: 1024
                                             type: string
@@ -1250,7 +1050,6 @@ spec:
                                     additionalProperties:
                                       maxLength: 1024
                                       type: string
-                                    description: Labels that the objects must have.
                                     maxProperties: 32
                                     type: object
                                 type: object
@@ -1259,29 +1058,23 @@ spec:
                             - kind
                             type: object
                           load:
-                            description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
                             nullable: true
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
                           name:
-                            description: Name of the step. It must be unique within the group.
                             maxLength: 40
                             minLength: 1
                             pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                             type: string
                           outputs:
-                            description: Values that the step returns from its object or response. Pods write them to `outputsFile` instead.
                             items:
-                              description: Value that a step returns.
                               properties:
                                 name:
-                                  description: Name of the output. Later expressions read its value as `steps.STEP.outputs.NAME`.
                                   maxLength: 63
                                   minLength: 1
                                   pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                                   type: string
                                 value:
-                                  description: CEL expression for the value, which must be a number, a boolean or a string. It can read `object`, the object of the step, or in an `http` step `response`.
                                   maxLength: 4096
                                   minLength: 1
                                   type: string
@@ -1300,34 +1093,27 @@ spec:
                               - objectRef
                             - required:
                               - resource
-                            description: Patch to apply to an existing object.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               objectRef:
-                                description: Object to patch.
                                 properties:
                                   apiVersion:
-                                    description: API version of the object, such as `apps/v1`.
                                     maxLength: 317
                                     minLength: 1
                                     type: string
                                   kind:
-                                    description: Kind of the object, such as `StatefulSet`.
                                     maxLength: 63
                                     minLength: 1
                                     type: string
                                   name:
-                                    description: Name of the object.
                                     maxLength: 1024
                                     minLength: 1
                                     type: string
                                   namespace:
-                                    description: Namespace of the object. Defaults to the namespace of the run or injection.
                                     maxLength: 1024
                                     nullable: true
                                     type: string
@@ -1337,10 +1123,8 @@ spec:
                                 - name
                                 type: object
                               patch:
-                                description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                                 x-kubernetes-preserve-unknown-fields: true
                               resource:
-                                description: 'Deprecated: use objectRef.'
                                 properties:
                                   apiVersion:
                                     maxLength: 317
@@ -1364,18 +1148,15 @@ spec:
                                 - name
                                 type: object
                               subresource:
-                                description: Subresource to patch, such as `status`. Defaults to the object itself.
                                 maxLength: 63
                                 nullable: true
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               type:
                                 default: Merge
-                                description: 'Type of the patch: `Merge` (JSON merge patch, default), `JSON` (JSON patch) or `Strategic` (strategic merge patch, only for built-in kinds).'
                                 enum:
                                 - Merge
                                 - JSON
@@ -1386,16 +1167,13 @@ spec:
                             - patch
                             type: object
                           pendingTimeout:
-                            description: Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
                             maxLength: 32
                             nullable: true
                             type: string
                           pod:
-                            description: Pod to run. The exit code of its first container determines whether the step succeeds.
                             nullable: true
                             properties:
                               acceptedExitCodes:
-                                description: Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
                                 items:
                                   format: int32
                                   maximum: 127.0
@@ -1404,29 +1182,24 @@ spec:
                                 maxItems: 16
                                 type: array
                               args:
-                                description: Arguments for the entrypoint.
                                 items:
                                   maxLength: 32768
                                   type: string
                                 maxItems: 256
                                 type: array
                               artifacts:
-                                description: Files of the container to store in the object store. Requires `results.objectStore`.
                                 nullable: true
                                 properties:
                                   directory:
-                                    description: Directory in the first container whose files are stored. The path is also in `SOAK_ARTIFACTS`. Defaults to `/soak/artifacts`.
                                     maxLength: 512
                                     nullable: true
                                     type: string
                                   maxBytes:
-                                    description: Maximum total size of the files in bytes, up to 33554432 (32 MiB). Defaults to 5242880 (5 MiB). After compression, at most 5 MiB are stored.
                                     maximum: 33554432.0
                                     minimum: 1.0
                                     nullable: true
                                     type: integer
                                   paths:
-                                    description: Patterns for the files to store, such as `*.json` or `screens/**`. `*` and `?` match characters of one name, `**` matches any number of directories. Defaults to all files.
                                     items:
                                       maxLength: 256
                                       minLength: 1
@@ -1435,19 +1208,16 @@ spec:
                                     type: array
                                 type: object
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               command:
-                                description: Entrypoint of the container. Defaults to the entrypoint of the image.
                                 items:
                                   maxLength: 32768
                                   type: string
                                 maxItems: 64
                                 type: array
                               env:
-                                description: Environment variables of the container, each with `name` and `value` or `valueFrom`.
                                 items:
                                   type: object
                                   x-kubernetes-preserve-unknown-fields: true
@@ -1456,50 +1226,40 @@ spec:
                               files:
                                 additionalProperties:
                                   type: string
-                                description: Text files by name, which are mounted at `/soak/files`. They are read-only and executable, and can have 200,000 bytes in total.
                                 maxProperties: 16
                                 type: object
                               image:
-                                description: Image of the container. Required, unless the first container in `template` has an image.
                                 maxLength: 1024
                                 nullable: true
                                 type: string
                               outputsFile:
-                                description: 'File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to `/dev/termination-log`.'
                                 maxLength: 512
                                 nullable: true
                                 type: string
                               resources:
-                                description: Resource requests and limits of the container.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               resultsFile:
-                                description: 'Deprecated: use outputsFile.'
                                 maxLength: 512
                                 nullable: true
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               template:
-                                description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             type: object
                           resource:
-                            description: Object of any kind to create. The step waits until the object meets its success or failure condition.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               deleteAfter:
                                 default: Run
-                                description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops the step.'
                                 enum:
                                 - Phase
                                 - Cycle
@@ -1507,22 +1267,18 @@ spec:
                                 - Never
                                 type: string
                               failureCondition:
-                                description: CEL condition on `object` under which the step fails.
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
                                 type: string
                               manifest:
-                                description: Manifest of the object. Without `metadata.name`, each attempt generates a name.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               successCondition:
-                                description: CEL condition on `object` under which the step succeeds.
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
@@ -1531,21 +1287,17 @@ spec:
                             - successCondition
                             type: object
                           retry:
-                            description: Policy for repeating the step if it fails. Without it, the phase fails.
                             nullable: true
                             properties:
                               backoff:
-                                description: Delay before the first retry. It doubles with each further retry, up to 5m. Defaults to 1s.
                                 maxLength: 32
                                 nullable: true
                                 type: string
                               limit:
-                                description: Maximum number of retries after the first attempt, from 1 to 100.
                                 maximum: 100.0
                                 minimum: 1.0
                                 type: integer
                               when:
-                                description: CEL condition on `failure`, which has `reason`, `message`, `transient`, `exitCode` and `class`. A retry starts only if it is true. If unset, each failure is retried.
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
@@ -1559,34 +1311,27 @@ spec:
                               - objectRef
                             - required:
                               - resource
-                            description: Number of replicas to set on an object.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               objectRef:
-                                description: Object to scale. Its kind must have a scale subresource, as a `Deployment` has.
                                 properties:
                                   apiVersion:
-                                    description: API version of the object, such as `apps/v1`.
                                     maxLength: 317
                                     minLength: 1
                                     type: string
                                   kind:
-                                    description: Kind of the object, such as `StatefulSet`.
                                     maxLength: 63
                                     minLength: 1
                                     type: string
                                   name:
-                                    description: Name of the object.
                                     maxLength: 1024
                                     minLength: 1
                                     type: string
                                   namespace:
-                                    description: Namespace of the object. Defaults to the namespace of the run or injection.
                                     maxLength: 1024
                                     nullable: true
                                     type: string
@@ -1596,12 +1341,10 @@ spec:
                                 - name
                                 type: object
                               replicas:
-                                description: Number of replicas, or an expression such as `${params.replicas}`.
                                 maxLength: 1024
                                 minimum: 0.0
                                 x-kubernetes-int-or-string: true
                               resource:
-                                description: 'Deprecated: use objectRef.'
                                 properties:
                                   apiVersion:
                                     maxLength: 317
@@ -1625,30 +1368,25 @@ spec:
                                 - name
                                 type: object
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               wait:
                                 default: true
-                                description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                                 type: boolean
                             required:
                             - replicas
                             type: object
                           sleep:
-                            description: Time to wait.
                             nullable: true
                             properties:
                               duration:
-                                description: Time to wait, such as `30s`.
                                 maxLength: 32
                                 type: string
                             required:
                             - duration
                             type: object
                           timeout:
-                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
                             maxLength: 32
                             nullable: true
                             type: string
@@ -1664,46 +1402,37 @@ spec:
                               - objectRef
                             - required:
                               - resource
-                            description: Condition on an object to wait for.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               failWhen:
-                                description: 'Deprecated: use failureCondition.'
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
                                 type: string
                               failureCondition:
-                                description: CEL condition on `object` under which the step fails immediately.
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
                                 type: string
                               objectRef:
-                                description: Object on which the conditions are evaluated.
                                 properties:
                                   apiVersion:
-                                    description: API version of the object, such as `apps/v1`.
                                     maxLength: 317
                                     minLength: 1
                                     type: string
                                   kind:
-                                    description: Kind of the object, such as `StatefulSet`.
                                     maxLength: 63
                                     minLength: 1
                                     type: string
                                   name:
-                                    description: Name of the object.
                                     maxLength: 1024
                                     minLength: 1
                                     type: string
                                   namespace:
-                                    description: Namespace of the object. Defaults to the namespace of the run or injection.
                                     maxLength: 1024
                                     nullable: true
                                     type: string
@@ -1713,7 +1442,6 @@ spec:
                                 - name
                                 type: object
                               resource:
-                                description: 'Deprecated: use objectRef.'
                                 properties:
                                   apiVersion:
                                     maxLength: 317
@@ -1737,23 +1465,19 @@ spec:
                                 - name
                                 type: object
                               successCondition:
-                                description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               until:
-                                description: 'Deprecated: use successCondition.'
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
                             type: object
                           when:
-                            description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
                             maxLength: 4096
                             minLength: 1
                             nullable: true
@@ -1773,34 +1497,27 @@ spec:
                         - objectRef
                       - required:
                         - resource
-                      description: Patch to apply to an existing object.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         objectRef:
-                          description: Object to patch.
                           properties:
                             apiVersion:
-                              description: API version of the object, such as `apps/v1`.
                               maxLength: 317
                               minLength: 1
                               type: string
                             kind:
-                              description: Kind of the object, such as `StatefulSet`.
                               maxLength: 63
                               minLength: 1
                               type: string
                             name:
-                              description: Name of the object.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             namespace:
-                              description: Namespace of the object. Defaults to the namespace of the run or injection.
                               maxLength: 1024
                               nullable: true
                               type: string
@@ -1810,10 +1527,8 @@ spec:
                           - name
                           type: object
                         patch:
-                          description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                           x-kubernetes-preserve-unknown-fields: true
                         resource:
-                          description: 'Deprecated: use objectRef.'
                           properties:
                             apiVersion:
                               maxLength: 317
@@ -1837,18 +1552,15 @@ spec:
                           - name
                           type: object
                         subresource:
-                          description: Subresource to patch, such as `status`. Defaults to the object itself.
                           maxLength: 63
                           nullable: true
                           type: string
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         type:
                           default: Merge
-                          description: 'Type of the patch: `Merge` (JSON merge patch, default), `JSON` (JSON patch) or `Strategic` (strategic merge patch, only for built-in kinds).'
                           enum:
                           - Merge
                           - JSON
@@ -1859,16 +1571,13 @@ spec:
                       - patch
                       type: object
                     pendingTimeout:
-                      description: Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
                       maxLength: 32
                       nullable: true
                       type: string
                     pod:
-                      description: Pod to run. The exit code of its first container determines whether the step succeeds.
                       nullable: true
                       properties:
                         acceptedExitCodes:
-                          description: Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
                           items:
                             format: int32
                             maximum: 127.0
@@ -1877,29 +1586,24 @@ spec:
                           maxItems: 16
                           type: array
                         args:
-                          description: Arguments for the entrypoint.
                           items:
                             maxLength: 32768
                             type: string
                           maxItems: 256
                           type: array
                         artifacts:
-                          description: Files of the container to store in the object store. Requires `results.objectStore`.
                           nullable: true
                           properties:
                             directory:
-                              description: Directory in the first container whose files are stored. The path is also in `SOAK_ARTIFACTS`. Defaults to `/soak/artifacts`.
                               maxLength: 512
                               nullable: true
                               type: string
                             maxBytes:
-                              description: Maximum total size of the files in bytes, up to 33554432 (32 MiB). Defaults to 5242880 (5 MiB). After compression, at most 5 MiB are stored.
                               maximum: 33554432.0
                               minimum: 1.0
                               nullable: true
                               type: integer
                             paths:
-                              description: Patterns for the files to store, such as `*.json` or `screens/**`. `*` and `?` match characters of one name, `**` matches any number of directories. Defaults to all files.
                               items:
                                 maxLength: 256
                                 minLength: 1
@@ -1908,19 +1612,16 @@ spec:
                               type: array
                           type: object
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         command:
-                          description: Entrypoint of the container. Defaults to the entrypoint of the image.
                           items:
                             maxLength: 32768
                             type: string
                           maxItems: 64
                           type: array
                         env:
-                          description: Environment variables of the container, each with `name` and `value` or `valueFrom`.
                           items:
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
@@ -1929,56 +1630,45 @@ spec:
                         files:
                           additionalProperties:
                             type: string
-                          description: Text files by name, which are mounted at `/soak/files`. They are read-only and executable, and can have 200,000 bytes in total.
                           maxProperties: 16
                           type: object
                         image:
-                          description: Image of the container. Required, unless the first container in `template` has an image.
                           maxLength: 1024
                           nullable: true
                           type: string
                         outputsFile:
-                          description: 'File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to `/dev/termination-log`.'
                           maxLength: 512
                           nullable: true
                           type: string
                         resources:
-                          description: Resource requests and limits of the container.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         resultsFile:
-                          description: 'Deprecated: use outputsFile.'
                           maxLength: 512
                           nullable: true
                           type: string
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         template:
-                          description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                       type: object
                     readyCondition:
-                      description: CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object exists and, for a Job, a pod is ready. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead. `pendingTimeout` limits the wait.
                       maxLength: 4096
                       minLength: 1
                       nullable: true
                       type: string
                     resource:
-                      description: Object of any kind to create. The step waits until the object meets its success or failure condition.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         deleteAfter:
                           default: Run
-                          description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops the step.'
                           enum:
                           - Phase
                           - Cycle
@@ -1986,22 +1676,18 @@ spec:
                           - Never
                           type: string
                         failureCondition:
-                          description: CEL condition on `object` under which the step fails.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
                           type: string
                         manifest:
-                          description: Manifest of the object. Without `metadata.name`, each attempt generates a name.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         successCondition:
-                          description: CEL condition on `object` under which the step succeeds.
                           maxLength: 4096
                           minLength: 1
                           type: string
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
@@ -2010,21 +1696,17 @@ spec:
                       - successCondition
                       type: object
                     retry:
-                      description: Policy for repeating the step if it fails. Without it, the phase fails.
                       nullable: true
                       properties:
                         backoff:
-                          description: Delay before the first retry. It doubles with each further retry, up to 5m. Defaults to 1s.
                           maxLength: 32
                           nullable: true
                           type: string
                         limit:
-                          description: Maximum number of retries after the first attempt, from 1 to 100.
                           maximum: 100.0
                           minimum: 1.0
                           type: integer
                         when:
-                          description: CEL condition on `failure`, which has `reason`, `message`, `transient`, `exitCode` and `class`. A retry starts only if it is true. If unset, each failure is retried.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
@@ -2038,34 +1720,27 @@ spec:
                         - objectRef
                       - required:
                         - resource
-                      description: Number of replicas to set on an object.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         objectRef:
-                          description: Object to scale. Its kind must have a scale subresource, as a `Deployment` has.
                           properties:
                             apiVersion:
-                              description: API version of the object, such as `apps/v1`.
                               maxLength: 317
                               minLength: 1
                               type: string
                             kind:
-                              description: Kind of the object, such as `StatefulSet`.
                               maxLength: 63
                               minLength: 1
                               type: string
                             name:
-                              description: Name of the object.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             namespace:
-                              description: Namespace of the object. Defaults to the namespace of the run or injection.
                               maxLength: 1024
                               nullable: true
                               type: string
@@ -2075,12 +1750,10 @@ spec:
                           - name
                           type: object
                         replicas:
-                          description: Number of replicas, or an expression such as `${params.replicas}`.
                           maxLength: 1024
                           minimum: 0.0
                           x-kubernetes-int-or-string: true
                         resource:
-                          description: 'Deprecated: use objectRef.'
                           properties:
                             apiVersion:
                               maxLength: 317
@@ -2104,30 +1777,25 @@ spec:
                           - name
                           type: object
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         wait:
                           default: true
-                          description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                           type: boolean
                       required:
                       - replicas
                       type: object
                     sleep:
-                      description: Time to wait.
                       nullable: true
                       properties:
                         duration:
-                          description: Time to wait, such as `30s`.
                           maxLength: 32
                           type: string
                       required:
                       - duration
                       type: object
                     timeout:
-                      description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
                       maxLength: 32
                       nullable: true
                       type: string
@@ -2143,46 +1811,37 @@ spec:
                         - objectRef
                       - required:
                         - resource
-                      description: Condition on an object to wait for.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         failWhen:
-                          description: 'Deprecated: use failureCondition.'
                           maxLength: 4096
                           minLength: 1
                           nullable: true
                           type: string
                         failureCondition:
-                          description: CEL condition on `object` under which the step fails immediately.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
                           type: string
                         objectRef:
-                          description: Object on which the conditions are evaluated.
                           properties:
                             apiVersion:
-                              description: API version of the object, such as `apps/v1`.
                               maxLength: 317
                               minLength: 1
                               type: string
                             kind:
-                              description: Kind of the object, such as `StatefulSet`.
                               maxLength: 63
                               minLength: 1
                               type: string
                             name:
-                              description: Name of the object.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             namespace:
-                              description: Namespace of the object. Defaults to the namespace of the run or injection.
                               maxLength: 1024
                               nullable: true
                               type: string
@@ -2192,7 +1851,6 @@ spec:
                           - name
                           type: object
                         resource:
-                          description: 'Deprecated: use objectRef.'
                           properties:
                             apiVersion:
                               maxLength: 317
@@ -2216,23 +1874,19 @@ spec:
                           - name
                           type: object
                         successCondition:
-                          description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                           maxLength: 4096
                           minLength: 1
                           type: string
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         until:
-                          description: 'Deprecated: use successCondition.'
                           maxLength: 4096
                           minLength: 1
                           type: string
                       type: object
                     when:
-                      description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
                       maxLength: 4096
                       minLength: 1
                       nullable: true
@@ -4909,10 +4563,630 @@ spec:
                             - kind
                             type: object
                           load:
-                            description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
+                            description: Load to send. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
                             nullable: true
+                            properties:
+                              duration:
+                                description: Time for which the load is sent. Required, unless the step runs in the background, has `stages`, or ends with its k6 script.
+                                maxLength: 32
+                                nullable: true
+                                type: string
+                              env:
+                                description: Environment variables of the workers, each with `name` and `value` or `valueFrom`.
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                maxItems: 128
+                                type: array
+                              http:
+                                description: Requests for the built-in generator, which needs no script or image.
+                                nullable: true
+                                properties:
+                                  auth:
+                                    description: Credentials of all requests.
+                                    nullable: true
+                                    properties:
+                                      basic:
+                                        description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                                        nullable: true
+                                        properties:
+                                          secretName:
+                                            description: Name of the Secret.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - secretName
+                                        type: object
+                                      bearerToken:
+                                        description: Secret with a bearer token.
+                                        nullable: true
+                                        properties:
+                                          configMapKeyRef:
+                                            description: Key of a ConfigMap.
+                                            nullable: true
+                                            properties:
+                                              key:
+                                                description: Key in the data of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                              name:
+                                                description: Name of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                            required:
+                                            - key
+                                            - name
+                                            type: object
+                                          secretKeyRef:
+                                            description: Key of a Secret.
+                                            nullable: true
+                                            properties:
+                                              key:
+                                                description: Key in the data of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                              name:
+                                                description: Name of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                            required:
+                                            - key
+                                            - name
+                                            type: object
+                                        type: object
+                                    type: object
+                                  connectionLifetime:
+                                    description: Time after which a connection is replaced, so that new pods of a Service get requests. Defaults to 30s.
+                                    maxLength: 32
+                                    nullable: true
+                                    type: string
+                                  headers:
+                                    description: Headers of all requests.
+                                    items:
+                                      description: HTTP header. Exactly one of `value` and `valueFrom` is set.
+                                      properties:
+                                        name:
+                                          description: Name of the header.
+                                          maxLength: 256
+                                          minLength: 1
+                                          type: string
+                                        value:
+                                          description: Value of the header.
+                                          maxLength: 4096
+                                          nullable: true
+                                          type: string
+                                        valueFrom:
+                                          description: Secret or ConfigMap with the value of the header.
+                                          nullable: true
+                                          properties:
+                                            configMapKeyRef:
+                                              description: Key of a ConfigMap.
+                                              nullable: true
+                                              properties:
+                                                key:
+                                                  description: Key in the data of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                                name:
+                                                  description: Name of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                              required:
+                                              - key
+                                              - name
+                                              type: object
+                                            secretKeyRef:
+                                              description: Key of a Secret.
+                                              nullable: true
+                                              properties:
+                                                key:
+                                                  description: Key in the data of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                                name:
+                                                  description: Name of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                              required:
+                                              - key
+                                              - name
+                                              type: object
+                                          type: object
+                                      required:
+                                      - name
+                                      type: object
+                                    maxItems: 32
+                                    type: array
+                                  maxInFlight:
+                                    description: Maximum number of concurrent requests from one worker to one server. Further requests wait, and are dropped at their timeout. Defaults to 1,000.
+                                    maximum: 100000.0
+                                    minimum: 1.0
+                                    nullable: true
+                                    type: integer
+                                  protocol:
+                                    description: Version of HTTP.
+                                    enum:
+                                    - HTTP1
+                                    - HTTP2
+                                    nullable: true
+                                    type: string
+                                  requests:
+                                    description: Requests to send, each as often as its weight says.
+                                    items:
+                                      description: Request of the built-in generator.
+                                      properties:
+                                        body:
+                                          description: Body of the request. If it starts with `{` or `[`, the header `Content-Type` defaults to `application/json`.
+                                          maxLength: 65536
+                                          nullable: true
+                                          type: string
+                                        bodyContains:
+                                          description: String that the body of the response must contain.
+                                          maxLength: 4096
+                                          minLength: 1
+                                          nullable: true
+                                          type: string
+                                        expectedStatus:
+                                          description: Statuses with which the request succeeds. Defaults to all below 400. Redirects are not followed.
+                                          items:
+                                            maximum: 599.0
+                                            minimum: 100.0
+                                            type: integer
+                                          maxItems: 16
+                                          type: array
+                                        headers:
+                                          description: Headers of this request. They replace those of all requests with the same name.
+                                          items:
+                                            description: HTTP header. Exactly one of `value` and `valueFrom` is set.
+                                            properties:
+                                              name:
+                                                description: Name of the header.
+                                                maxLength: 256
+                                                minLength: 1
+                                                type: string
+                                              value:
+                                                description: Value of the header.
+                                                maxLength: 4096
+                                                nullable: true
+                                                type: string
+                                              valueFrom:
+                                                description: Secret or ConfigMap with the value of the header.
+                                                nullable: true
+                                                properties:
+                                                  configMapKeyRef:
+                                                    description: Key of a ConfigMap.
+                                                    nullable: true
+                                                    properties:
+                                                      key:
+                                                        description: Key in the data of the object.
+                                                        maxLength: 253
+                                                        minLength: 1
+                                                        type: string
+                                                      name:
+                                                        description: Name of the object.
+                                                        maxLength: 253
+                                                        minLength: 1
+                                                        type: string
+                                                    required:
+                                                    - key
+                                                    - name
+                                                    type: object
+                                                  secretKeyRef:
+                                                    description: Key of a Secret.
+                                                    nullable: true
+                                                    properties:
+                                                      key:
+                                                        description: Key in the data of the object.
+                                                        maxLength: 253
+                                                        minLength: 1
+                                                        type: string
+                                                      name:
+                                                        description: Name of the object.
+                                                        maxLength: 253
+                                                        minLength: 1
+                                                        type: string
+                                                    required:
+                                                    - key
+                                                    - name
+                                                    type: object
+                                                type: object
+                                            required:
+                                            - name
+                                            type: object
+                                          maxItems: 32
+                                          type: array
+                                        method:
+                                          description: 'HTTP method: `GET` (default), `HEAD`, `POST`, `PUT`, `PATCH`, `DELETE` or `OPTIONS`.'
+                                          nullable: true
+                                          pattern: ^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$
+                                          type: string
+                                        name:
+                                          description: Name of the request. Checks read its results as `loads.LOAD.requests.NAME`.
+                                          maxLength: 40
+                                          minLength: 1
+                                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                          type: string
+                                        url:
+                                          description: URL with the scheme `http` or `https`. Workers run in the namespace of the run, so `http://shop/` reaches its Service `shop`.
+                                          maxLength: 2048
+                                          minLength: 1
+                                          type: string
+                                        weight:
+                                          description: Frequency of the request in relation to the others. Defaults to 1.
+                                          maximum: 1000000.0
+                                          minimum: 1.0
+                                          nullable: true
+                                          type: integer
+                                      required:
+                                      - name
+                                      - url
+                                      type: object
+                                    maxItems: 32
+                                    minItems: 1
+                                    type: array
+                                  timeout:
+                                    description: Maximum time from the planned start of a request to the end of its response. Defaults to 10s.
+                                    maxLength: 32
+                                    nullable: true
+                                    type: string
+                                  tls:
+                                    description: Certificates for URLs with the scheme `https`.
+                                    nullable: true
+                                    properties:
+                                      caBundle:
+                                        description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                                        maxLength: 65536
+                                        nullable: true
+                                        type: string
+                                      caBundleFrom:
+                                        description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                                        nullable: true
+                                        properties:
+                                          configMapKeyRef:
+                                            description: Key of a ConfigMap.
+                                            nullable: true
+                                            properties:
+                                              key:
+                                                description: Key in the data of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                              name:
+                                                description: Name of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                            required:
+                                            - key
+                                            - name
+                                            type: object
+                                          secretKeyRef:
+                                            description: Key of a Secret.
+                                            nullable: true
+                                            properties:
+                                              key:
+                                                description: Key in the data of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                              name:
+                                                description: Name of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                            required:
+                                            - key
+                                            - name
+                                            type: object
+                                        type: object
+                                      clientCertificate:
+                                        description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                                        nullable: true
+                                        properties:
+                                          secretName:
+                                            description: Name of the Secret.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - secretName
+                                        type: object
+                                      insecureSkipVerify:
+                                        description: Whether to accept any certificate of the server, such as a self-signed one.
+                                        type: boolean
+                                      serverName:
+                                        description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                                        maxLength: 253
+                                        minLength: 1
+                                        nullable: true
+                                        type: string
+                                    type: object
+                                  variables:
+                                    description: Values that change with each request. URLs and bodies contain them as `$(NAME)`.
+                                    items:
+                                      description: Value that changes with each request. Exactly one of `counter`, `random`, `values` and `uuid` is set.
+                                      properties:
+                                        counter:
+                                          description: First value of a counter over all requests and workers of the load.
+                                          format: int64
+                                          nullable: true
+                                          type: integer
+                                        name:
+                                          description: Name of the variable.
+                                          maxLength: 63
+                                          minLength: 1
+                                          pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                                          type: string
+                                        random:
+                                          description: Range of random whole numbers.
+                                          nullable: true
+                                          properties:
+                                            max:
+                                              description: Largest number.
+                                              format: int64
+                                              type: integer
+                                            min:
+                                              description: Smallest number.
+                                              format: int64
+                                              type: integer
+                                          required:
+                                          - max
+                                          - min
+                                          type: object
+                                        uuid:
+                                          description: Whether the value is a random UUID.
+                                          type: boolean
+                                        values:
+                                          description: Strings of which each request gets a random one. They are escaped in a URL, and inserted as they are in a body.
+                                          items:
+                                            maxLength: 32768
+                                            type: string
+                                          maxItems: 1000
+                                          type: array
+                                      required:
+                                      - name
+                                      type: object
+                                    maxItems: 16
+                                    type: array
+                                required:
+                                - requests
+                                type: object
+                              k6:
+                                description: Script for k6. It determines the rate, and its thresholds become checks of the run.
+                                nullable: true
+                                properties:
+                                  args:
+                                    description: Further arguments for the program.
+                                    items:
+                                      maxLength: 4096
+                                      type: string
+                                    maxItems: 64
+                                    type: array
+                                  ignoredThresholds:
+                                    description: Metrics whose thresholds don't become checks, written as in the script.
+                                    items:
+                                      maxLength: 1024
+                                      type: string
+                                    maxItems: 64
+                                    type: array
+                                  image:
+                                    description: Image that has the program in its `PATH`.
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  path:
+                                    description: Path of the script in the image.
+                                    maxLength: 1024
+                                    minLength: 1
+                                    nullable: true
+                                    type: string
+                                  script:
+                                    description: Source code of the script. The operator evaluates no expressions in it; pass values in `env`.
+                                    minLength: 1
+                                    nullable: true
+                                    type: string
+                                  scriptFrom:
+                                    description: ConfigMap or Secret with the script. Its other keys are files in the same directory, which the script can import.
+                                    nullable: true
+                                    properties:
+                                      configMapKeyRef:
+                                        description: Key of a ConfigMap.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                      secretKeyRef:
+                                        description: Key of a Secret.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                    type: object
+                                required:
+                                - image
+                                type: object
+                              locust:
+                                description: Script for Locust.
+                                nullable: true
+                                properties:
+                                  args:
+                                    description: Further arguments for the program.
+                                    items:
+                                      maxLength: 4096
+                                      type: string
+                                    maxItems: 64
+                                    type: array
+                                  host:
+                                    description: URL to which the paths of the script are relative. Defaults to the `host` in the script.
+                                    maxLength: 2048
+                                    minLength: 1
+                                    nullable: true
+                                    type: string
+                                  image:
+                                    description: Image that has the program in its `PATH`.
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  path:
+                                    description: Path of the script in the image.
+                                    maxLength: 1024
+                                    minLength: 1
+                                    nullable: true
+                                    type: string
+                                  script:
+                                    description: Source code of the script. The operator evaluates no expressions in it; pass values in `env`.
+                                    minLength: 1
+                                    nullable: true
+                                    type: string
+                                  scriptFrom:
+                                    description: ConfigMap or Secret with the script. Its other keys are files in the same directory, which the script can import.
+                                    nullable: true
+                                    properties:
+                                      configMapKeyRef:
+                                        description: Key of a ConfigMap.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                      secretKeyRef:
+                                        description: Key of a Secret.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                    type: object
+                                  spawnRate:
+                                    description: Number of users that start per second. Defaults to `users`.
+                                    maximum: 1000000.0
+                                    minimum: 1.0
+                                    nullable: true
+                                    type: integer
+                                  users:
+                                    description: Number of users of all workers together.
+                                    maximum: 1000000.0
+                                    minimum: 1.0
+                                    type: integer
+                                required:
+                                - image
+                                - users
+                                type: object
+                              minShare:
+                                description: Share of the requested load that the workers must send for the run to succeed, as a percentage. Defaults to `99%`.
+                                maxLength: 12
+                                nullable: true
+                                pattern: ^[0-9]+(\.[0-9]+)?%$
+                                type: string
+                              rate:
+                                description: Number of requests per second that all workers together send with `http`. With `stages`, the rate at the start, which defaults to 0.
+                                maximum: 10000000.0
+                                minimum: 0.0
+                                nullable: true
+                                type: integer
+                              resources:
+                                description: 'Resource requests and limits of each worker. They replace the defaults: requests of 100m CPU and 32Mi, and limits of 1 CPU and 256Mi. Scripts request 128Mi, and have limits of 2 CPUs and 1Gi.'
+                                nullable: true
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              stages:
+                                description: Changes of the rate of `http`, in order. The rate of the last stage continues until the load ends.
+                                items:
+                                  description: Even change of the rate.
+                                  properties:
+                                    duration:
+                                      description: Duration of the stage. With 0s, the rate changes at once.
+                                      maxLength: 32
+                                      type: string
+                                    rate:
+                                      description: Number of requests per second at the end of the stage.
+                                      maximum: 10000000.0
+                                      minimum: 0.0
+                                      type: integer
+                                  required:
+                                  - duration
+                                  - rate
+                                  type: object
+                                maxItems: 32
+                                type: array
+                              stopAtFailureRate:
+                                description: Share of failed requests within ten seconds at which the load stops and fails, such as `50%`. If unset, failures don't stop it.
+                                maxLength: 12
+                                nullable: true
+                                pattern: ^[0-9]+(\.[0-9]+)?%$
+                                type: string
+                              template:
+                                description: Pod template of the workers with `metadata` and `spec`, for fields such as `nodeSelector` and `imagePullSecrets`.
+                                nullable: true
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              warmUp:
+                                description: Time at the start of the load whose requests don't count. The first cycle, or the next step, waits for its end. Defaults to 0s.
+                                maxLength: 32
+                                nullable: true
+                                type: string
+                              workers:
+                                description: Number of pods that share the load. Defaults to 1.
+                                maximum: 256.0
+                                minimum: 1.0
+                                nullable: true
+                                type: integer
                             type: object
-                            x-kubernetes-preserve-unknown-fields: true
                           name:
                             description: Name of the step. It must be unique within the phase.
                             maxLength: 40
@@ -4945,22 +5219,18 @@ spec:
                             - name
                             x-kubernetes-list-type: map
                           parallel:
-                            description: Steps that start together, up to 16. The next step starts after all of them have finished.
+                            description: Steps that start together, up to 16. The next step starts after all of them have finished. For the fields of a step, see `kubectl explain soakrun.spec.phases.steps`.
                             items:
-                              description: Member of a parallel group.
                               properties:
                                 apply:
-                                  description: Object to create or change with server-side apply.
                                   nullable: true
                                   properties:
                                     cluster:
-                                      description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     deleteAfter:
                                       default: Run
-                                      description: 'Scope after which the object is deleted if this step created it: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.'
                                       enum:
                                       - Phase
                                       - Cycle
@@ -4968,14 +5238,11 @@ spec:
                                       - Never
                                       type: string
                                     force:
-                                      description: Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
                                       type: boolean
                                     manifest:
-                                      description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                     target:
-                                      description: 'Deprecated: use cluster.'
                                       maxLength: 40
                                       nullable: true
                                       type: string
@@ -4983,21 +5250,16 @@ spec:
                                   - manifest
                                   type: object
                                 assert:
-                                  description: Conditions to check once.
                                   nullable: true
                                   properties:
                                     conditions:
-                                      description: Conditions to check, in order.
                                       items:
-                                        description: Condition with the message for its failure.
                                         properties:
                                           expression:
-                                            description: CEL condition that must be true. It can also read the samples of monitors as `monitors.NAME`, which has `samples`, `minimum`, `mean`, `maximum` and `alerts`.
                                             maxLength: 4096
                                             minLength: 1
                                             type: string
                                           message:
-                                            description: Message of the failure, which can contain `${...}`. By default, it quotes the condition.
                                             maxLength: 1024
                                             minLength: 1
                                             nullable: true
@@ -5012,7 +5274,6 @@ spec:
                                   - conditions
                                   type: object
                                 continueOnFailure:
-                                  description: Whether the phase continues if the step fails. The phase can then succeed.
                                   type: boolean
                                 delete:
                                   anyOf:
@@ -5020,38 +5281,30 @@ spec:
                                     - objectRef
                                   - required:
                                     - resource
-                                  description: Object to delete.
                                   nullable: true
                                   properties:
                                     cluster:
-                                      description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     ignoreNotFound:
                                       default: true
-                                      description: Whether the step succeeds if the object doesn't exist. Defaults to `true`.
                                       type: boolean
                                     objectRef:
-                                      description: Object to delete.
                                       properties:
                                         apiVersion:
-                                          description: API version of the object, such as `apps/v1`.
                                           maxLength: 317
                                           minLength: 1
                                           type: string
                                         kind:
-                                          description: Kind of the object, such as `StatefulSet`.
                                           maxLength: 63
                                           minLength: 1
                                           type: string
                                         name:
-                                          description: Name of the object.
                                           maxLength: 1024
                                           minLength: 1
                                           type: string
                                         namespace:
-                                          description: Namespace of the object. Defaults to the namespace of the run or injection.
                                           maxLength: 1024
                                           nullable: true
                                           type: string
@@ -5061,7 +5314,6 @@ spec:
                                       - name
                                       type: object
                                     resource:
-                                      description: 'Deprecated: use objectRef.'
                                       properties:
                                         apiVersion:
                                           maxLength: 317
@@ -5085,29 +5337,23 @@ spec:
                                       - name
                                       type: object
                                     target:
-                                      description: 'Deprecated: use cluster.'
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     wait:
                                       default: true
-                                      description: Whether to wait until the object no longer exists. Defaults to `true`.
                                       type: boolean
                                   type: object
                                 http:
-                                  description: HTTP request that the operator sends.
                                   nullable: true
                                   properties:
                                     auth:
-                                      description: Credentials from a Secret, which the service account must be able to read.
                                       nullable: true
                                       properties:
                                         basic:
-                                          description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
                                           nullable: true
                                           properties:
                                             secretName:
-                                              description: Name of the Secret.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
@@ -5115,20 +5361,16 @@ spec:
                                           - secretName
                                           type: object
                                         bearerToken:
-                                          description: Secret with a bearer token.
                                           nullable: true
                                           properties:
                                             configMapKeyRef:
-                                              description: Key of a ConfigMap.
                                               nullable: true
                                               properties:
                                                 key:
-                                                  description: Key in the data of the object.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
                                                 name:
-                                                  description: Name of the object.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
@@ -5137,16 +5379,13 @@ spec:
                                               - name
                                               type: object
                                             secretKeyRef:
-                                              description: Key of a Secret.
                                               nullable: true
                                               properties:
                                                 key:
-                                                  description: Key in the data of the object.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
                                                 name:
-                                                  description: Name of the object.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
@@ -5157,56 +5396,44 @@ spec:
                                           type: object
                                       type: object
                                     body:
-                                      description: Body of the request.
                                       maxLength: 65536
                                       nullable: true
                                       type: string
                                     caBundle:
-                                      description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                                       maxLength: 65536
                                       nullable: true
                                       type: string
                                     cluster:
-                                      description: Role or cluster of `service`. Defaults to the operator's cluster.
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     expect:
-                                      description: 'Deprecated: use successCondition.'
                                       maxLength: 4096
                                       minLength: 1
                                       nullable: true
                                       type: string
                                     headers:
-                                      description: HTTP headers of the request.
                                       items:
-                                        description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                                         properties:
                                           name:
-                                            description: Name of the header.
                                             maxLength: 256
                                             minLength: 1
                                             type: string
                                           value:
-                                            description: Value of the header.
                                             maxLength: 4096
                                             nullable: true
                                             type: string
                                           valueFrom:
-                                            description: Secret or ConfigMap with the value of the header.
                                             nullable: true
                                             properties:
                                               configMapKeyRef:
-                                                description: Key of a ConfigMap.
                                                 nullable: true
                                                 properties:
                                                   key:
-                                                    description: Key in the data of the object.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
                                                   name:
-                                                    description: Name of the object.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
@@ -5215,16 +5442,13 @@ spec:
                                                 - name
                                                 type: object
                                               secretKeyRef:
-                                                description: Key of a Secret.
                                                 nullable: true
                                                 properties:
                                                   key:
-                                                    description: Key in the data of the object.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
                                                   name:
-                                                    description: Name of the object.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
@@ -5242,36 +5466,29 @@ spec:
                                       - name
                                       x-kubernetes-list-type: map
                                     method:
-                                      description: 'HTTP method: `GET` (default), `HEAD`, `POST`, `PUT`, `PATCH` or `DELETE`.'
                                       nullable: true
                                       pattern: ^(GET|HEAD|POST|PUT|PATCH|DELETE)$
                                       type: string
                                     service:
-                                      description: Service to which the API server of its cluster forwards the request. This also works on other clusters.
                                       nullable: true
                                       properties:
                                         name:
-                                          description: Name of the Service.
                                           maxLength: 1024
                                           minLength: 1
                                           type: string
                                         namespace:
-                                          description: Namespace of the Service. Defaults to the namespace of the run.
                                           maxLength: 1024
                                           nullable: true
                                           type: string
                                         path:
-                                          description: Path of the request, such as `/orders?state=open`. Defaults to `/`.
                                           maxLength: 2048
                                           nullable: true
                                           type: string
                                         port:
-                                          description: Number or name of the Service's port.
                                           maxLength: 1024
                                           minimum: 0.0
                                           x-kubernetes-int-or-string: true
                                         scheme:
-                                          description: 'Protocol of the port: `HTTP` (default) or `HTTPS`. The API server does not verify the certificate of the Service.'
                                           enum:
                                           - HTTP
                                           - HTTPS
@@ -5281,35 +5498,28 @@ spec:
                                       - port
                                       type: object
                                     successCondition:
-                                      description: CEL condition on `response` under which the step succeeds. `response` has `status`, `headers`, `body`, `json` and `durationMilliseconds`. Defaults to `response.status < 400`.
                                       maxLength: 4096
                                       minLength: 1
                                       nullable: true
                                       type: string
                                     tls:
-                                      description: Certificates for a URL with the scheme `https`.
                                       nullable: true
                                       properties:
                                         caBundle:
-                                          description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                                           maxLength: 65536
                                           nullable: true
                                           type: string
                                         caBundleFrom:
-                                          description: Secret or ConfigMap with these certificates, instead of `caBundle`.
                                           nullable: true
                                           properties:
                                             configMapKeyRef:
-                                              description: Key of a ConfigMap.
                                               nullable: true
                                               properties:
                                                 key:
-                                                  description: Key in the data of the object.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
                                                 name:
-                                                  description: Name of the object.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
@@ -5318,16 +5528,13 @@ spec:
                                               - name
                                               type: object
                                             secretKeyRef:
-                                              description: Key of a Secret.
                                               nullable: true
                                               properties:
                                                 key:
-                                                  description: Key in the data of the object.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
                                                 name:
-                                                  description: Name of the object.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
@@ -5337,11 +5544,9 @@ spec:
                                               type: object
                                           type: object
                                         clientCertificate:
-                                          description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
                                           nullable: true
                                           properties:
                                             secretName:
-                                              description: Name of the Secret.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
@@ -5349,62 +5554,50 @@ spec:
                                           - secretName
                                           type: object
                                         insecureSkipVerify:
-                                          description: Whether to accept any certificate of the server, such as a self-signed one.
                                           type: boolean
                                         serverName:
-                                          description: Name that the certificate of the server must have. Defaults to the host of the URL.
                                           maxLength: 253
                                           minLength: 1
                                           nullable: true
                                           type: string
                                       type: object
                                     url:
-                                      description: URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
                                       maxLength: 2048
                                       minLength: 1
                                       nullable: true
                                       type: string
                                   type: object
                                 inject:
-                                  description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                                   nullable: true
                                   properties:
                                     cluster:
-                                      description: Role or cluster on which the fault is injected. Defaults to the operator's cluster. The `FailureInjection` itself is always created in the namespace of the run.
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     target:
-                                      description: 'Deprecated: use cluster.'
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     template:
-                                      description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                   required:
                                   - template
                                   type: object
                                 job:
-                                  description: Job to run, for steps that need completions, parallelism or a pod failure policy.
                                   nullable: true
                                   properties:
                                     cluster:
-                                      description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     metadata:
-                                      description: Metadata of the Job. Only `labels` and `annotations` are used.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                     spec:
-                                      description: Spec of the Job.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                     target:
-                                      description: 'Deprecated: use cluster.'
                                       maxLength: 40
                                       nullable: true
                                       type: string
@@ -5412,7 +5605,6 @@ spec:
                                   - spec
                                   type: object
                                 jobTemplate:
-                                  description: 'Deprecated: use job.'
                                   nullable: true
                                   properties:
                                     cluster:
@@ -5433,48 +5625,38 @@ spec:
                                   - spec
                                   type: object
                                 list:
-                                  description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                                   nullable: true
                                   properties:
                                     apiVersion:
-                                      description: API version of the objects, such as `apps/v1`.
                                       maxLength: 317
                                       minLength: 1
                                       type: string
                                     cluster:
-                                      description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     kind:
-                                      description: Kind of the objects, such as `StatefulSet`.
                                       maxLength: 63
                                       minLength: 1
                                       type: string
                                     limit:
                                       default: 16
-                                      description: Maximum number of objects, from 1 to 64. If there are more, the step fails. Defaults to 16.
                                       maximum: 64.0
                                       minimum: 1.0
                                       type: integer
                                     namespace:
-                                      description: Namespace of the objects. Defaults to the namespace of the run.
                                       maxLength: 1024
                                       nullable: true
                                       type: string
                                     selector:
-                                      description: Label selector for the objects. Defaults to all objects of the kind.
                                       properties:
                                         matchExpressions:
-                                          description: Requirements that the labels of the objects must meet.
                                           items:
                                             properties:
                                               key:
-                                                description: Key of the label.
                                                 maxLength: 1024
                                                 type: string
                                               operator:
-                                                description: How the label is compared with the values.
                                                 enum:
                                                 - In
                                                 - NotIn
@@ -5482,7 +5664,6 @@ spec:
                                                 - DoesNotExist
                                                 type: string
                                               values:
-                                                description: Values for `In` and `NotIn`.
                                                 items:
                                                   maxLength: 1024
                                                   type: string
@@ -5498,7 +5679,6 @@ spec:
                                           additionalProperties:
                                             maxLength: 1024
                                             type: string
-                                          description: Labels that the objects must have.
                                           maxProperties: 32
                                           type: object
                                       type: object
@@ -5507,29 +5687,23 @@ spec:
                                   - kind
                                   type: object
                                 load:
-                                  description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
                                   nullable: true
                                   type: object
                                   x-kubernetes-preserve-unknown-fields: true
                                 name:
-                                  description: Name of the step. It must be unique within the group.
                                   maxLength: 40
                                   minLength: 1
                                   pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                                   type: string
                                 outputs:
-                                  description: Values that the step returns from its object or response. Pods write them to `outputsFile` instead.
                                   items:
-                                    description: Value that a step returns.
                                     properties:
                                       name:
-                                        description: Name of the output. Later expressions read its value as `steps.STEP.outputs.NAME`.
                                         maxLength: 63
                                         minLength: 1
                                         pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                                         type: string
                                       value:
-                                        description: CEL expression for the value, which must be a number, a boolean or a string. It can read `object`, the object of the step, or in an `http` step `response`.
                                         maxLength: 4096
                                         minLength: 1
                                         type: string
@@ -5548,34 +5722,27 @@ spec:
                                     - objectRef
                                   - required:
                                     - resource
-                                  description: Patch to apply to an existing object.
                                   nullable: true
                                   properties:
                                     cluster:
-                                      description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     objectRef:
-                                      description: Object to patch.
                                       properties:
                                         apiVersion:
-                                          description: API version of the object, such as `apps/v1`.
                                           maxLength: 317
                                           minLength: 1
                                           type: string
                                         kind:
-                                          description: Kind of the object, such as `StatefulSet`.
                                           maxLength: 63
                                           minLength: 1
                                           type: string
                                         name:
-                                          description: Name of the object.
                                           maxLength: 1024
                                           minLength: 1
                                           type: string
                                         namespace:
-                                          description: Namespace of the object. Defaults to the namespace of the run or injection.
                                           maxLength: 1024
                                           nullable: true
                                           type: string
@@ -5585,10 +5752,8 @@ spec:
                                       - name
                                       type: object
                                     patch:
-                                      description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                                       x-kubernetes-preserve-unknown-fields: true
                                     resource:
-                                      description: 'Deprecated: use objectRef.'
                                       properties:
                                         apiVersion:
                                           maxLength: 317
@@ -5612,18 +5777,15 @@ spec:
                                       - name
                                       type: object
                                     subresource:
-                                      description: Subresource to patch, such as `status`. Defaults to the object itself.
                                       maxLength: 63
                                       nullable: true
                                       type: string
                                     target:
-                                      description: 'Deprecated: use cluster.'
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     type:
                                       default: Merge
-                                      description: 'Type of the patch: `Merge` (JSON merge patch, default), `JSON` (JSON patch) or `Strategic` (strategic merge patch, only for built-in kinds).'
                                       enum:
                                       - Merge
                                       - JSON
@@ -5634,16 +5796,13 @@ spec:
                                   - patch
                                   type: object
                                 pendingTimeout:
-                                  description: Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
                                   maxLength: 32
                                   nullable: true
                                   type: string
                                 pod:
-                                  description: Pod to run. The exit code of its first container determines whether the step succeeds.
                                   nullable: true
                                   properties:
                                     acceptedExitCodes:
-                                      description: Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
                                       items:
                                         format: int32
                                         maximum: 127.0
@@ -5652,29 +5811,24 @@ spec:
                                       maxItems: 16
                                       type: array
                                     args:
-                                      description: Arguments for the entrypoint.
                                       items:
                                         maxLength: 32768
                                         type: string
                                       maxItems: 256
                                       type: array
                                     artifacts:
-                                      description: Files of the container to store in the object store. Requires `results.objectStore`.
                                       nullable: true
                                       properties:
                                         directory:
-                                          description: Directory in the first container whose files are stored. The path is also in `SOAK_ARTIFACTS`. Defaults to `/soak/artifacts`.
                                           maxLength: 512
                                           nullable: true
                                           type: string
                                         maxBytes:
-                                          description: Maximum total size of the files in bytes, up to 33554432 (32 MiB). Defaults to 5242880 (5 MiB). After compression, at most 5 MiB are stored.
                                           maximum: 33554432.0
                                           minimum: 1.0
                                           nullable: true
                                           type: integer
                                         paths:
-                                          description: Patterns for the files to store, such as `*.json` or `screens/**`. `*` and `?` match characters of one name, `**` matches any number of directories. Defaults to all files.
                                           items:
                                             maxLength: 256
                                             minLength: 1
@@ -5683,19 +5837,16 @@ spec:
                                           type: array
                                       type: object
                                     cluster:
-                                      description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     command:
-                                      description: Entrypoint of the container. Defaults to the entrypoint of the image.
                                       items:
                                         maxLength: 32768
                                         type: string
                                       maxItems: 64
                                       type: array
                                     env:
-                                      description: Environment variables of the container, each with `name` and `value` or `valueFrom`.
                                       items:
                                         type: object
                                         x-kubernetes-preserve-unknown-fields: true
@@ -5704,50 +5855,40 @@ spec:
                                     files:
                                       additionalProperties:
                                         type: string
-                                      description: Text files by name, which are mounted at `/soak/files`. They are read-only and executable, and can have 200,000 bytes in total.
                                       maxProperties: 16
                                       type: object
                                     image:
-                                      description: Image of the container. Required, unless the first container in `template` has an image.
                                       maxLength: 1024
                                       nullable: true
                                       type: string
                                     outputsFile:
-                                      description: 'File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to `/dev/termination-log`.'
                                       maxLength: 512
                                       nullable: true
                                       type: string
                                     resources:
-                                      description: Resource requests and limits of the container.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                     resultsFile:
-                                      description: 'Deprecated: use outputsFile.'
                                       maxLength: 512
                                       nullable: true
                                       type: string
                                     target:
-                                      description: 'Deprecated: use cluster.'
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     template:
-                                      description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                   type: object
                                 resource:
-                                  description: Object of any kind to create. The step waits until the object meets its success or failure condition.
                                   nullable: true
                                   properties:
                                     cluster:
-                                      description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     deleteAfter:
                                       default: Run
-                                      description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops the step.'
                                       enum:
                                       - Phase
                                       - Cycle
@@ -5755,22 +5896,18 @@ spec:
                                       - Never
                                       type: string
                                     failureCondition:
-                                      description: CEL condition on `object` under which the step fails.
                                       maxLength: 4096
                                       minLength: 1
                                       nullable: true
                                       type: string
                                     manifest:
-                                      description: Manifest of the object. Without `metadata.name`, each attempt generates a name.
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                     successCondition:
-                                      description: CEL condition on `object` under which the step succeeds.
                                       maxLength: 4096
                                       minLength: 1
                                       type: string
                                     target:
-                                      description: 'Deprecated: use cluster.'
                                       maxLength: 40
                                       nullable: true
                                       type: string
@@ -5779,21 +5916,17 @@ spec:
                                   - successCondition
                                   type: object
                                 retry:
-                                  description: Policy for repeating the step if it fails. Without it, the phase fails.
                                   nullable: true
                                   properties:
                                     backoff:
-                                      description: Delay before the first retry. It doubles with each further retry, up to 5m. Defaults to 1s.
                                       maxLength: 32
                                       nullable: true
                                       type: string
                                     limit:
-                                      description: Maximum number of retries after the first attempt, from 1 to 100.
                                       maximum: 100.0
                                       minimum: 1.0
                                       type: integer
                                     when:
-                                      description: CEL condition on `failure`, which has `reason`, `message`, `transient`, `exitCode` and `class`. A retry starts only if it is true. If unset, each failure is retried.
                                       maxLength: 4096
                                       minLength: 1
                                       nullable: true
@@ -5807,34 +5940,27 @@ spec:
                                     - objectRef
                                   - required:
                                     - resource
-                                  description: Number of replicas to set on an object.
                                   nullable: true
                                   properties:
                                     cluster:
-                                      description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     objectRef:
-                                      description: Object to scale. Its kind must have a scale subresource, as a `Deployment` has.
                                       properties:
                                         apiVersion:
-                                          description: API version of the object, such as `apps/v1`.
                                           maxLength: 317
                                           minLength: 1
                                           type: string
                                         kind:
-                                          description: Kind of the object, such as `StatefulSet`.
                                           maxLength: 63
                                           minLength: 1
                                           type: string
                                         name:
-                                          description: Name of the object.
                                           maxLength: 1024
                                           minLength: 1
                                           type: string
                                         namespace:
-                                          description: Namespace of the object. Defaults to the namespace of the run or injection.
                                           maxLength: 1024
                                           nullable: true
                                           type: string
@@ -5844,12 +5970,10 @@ spec:
                                       - name
                                       type: object
                                     replicas:
-                                      description: Number of replicas, or an expression such as `${params.replicas}`.
                                       maxLength: 1024
                                       minimum: 0.0
                                       x-kubernetes-int-or-string: true
                                     resource:
-                                      description: 'Deprecated: use objectRef.'
                                       properties:
                                         apiVersion:
                                           maxLength: 317
@@ -5873,30 +5997,25 @@ spec:
                                       - name
                                       type: object
                                     target:
-                                      description: 'Deprecated: use cluster.'
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     wait:
                                       default: true
-                                      description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                                       type: boolean
                                   required:
                                   - replicas
                                   type: object
                                 sleep:
-                                  description: Time to wait.
                                   nullable: true
                                   properties:
                                     duration:
-                                      description: Time to wait, such as `30s`.
                                       maxLength: 32
                                       type: string
                                   required:
                                   - duration
                                   type: object
                                 timeout:
-                                  description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
                                   maxLength: 32
                                   nullable: true
                                   type: string
@@ -5912,46 +6031,37 @@ spec:
                                     - objectRef
                                   - required:
                                     - resource
-                                  description: Condition on an object to wait for.
                                   nullable: true
                                   properties:
                                     cluster:
-                                      description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     failWhen:
-                                      description: 'Deprecated: use failureCondition.'
                                       maxLength: 4096
                                       minLength: 1
                                       nullable: true
                                       type: string
                                     failureCondition:
-                                      description: CEL condition on `object` under which the step fails immediately.
                                       maxLength: 4096
                                       minLength: 1
                                       nullable: true
                                       type: string
                                     objectRef:
-                                      description: Object on which the conditions are evaluated.
                                       properties:
                                         apiVersion:
-                                          description: API version of the object, such as `apps/v1`.
                                           maxLength: 317
                                           minLength: 1
                                           type: string
                                         kind:
-                                          description: Kind of the object, such as `StatefulSet`.
                                           maxLength: 63
                                           minLength: 1
                                           type: string
                                         name:
-                                          description: Name of the object.
                                           maxLength: 1024
                                           minLength: 1
                                           type: string
                                         namespace:
-                                          description: Namespace of the object. Defaults to the namespace of the run or injection.
                                           maxLength: 1024
                                           nullable: true
                                           type: string
@@ -5961,7 +6071,6 @@ spec:
                                       - name
                                       type: object
                                     resource:
-                                      description: 'Deprecated: use objectRef.'
                                       properties:
                                         apiVersion:
                                           maxLength: 317
@@ -5985,23 +6094,19 @@ spec:
                                       - name
                                       type: object
                                     successCondition:
-                                      description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                                       maxLength: 4096
                                       minLength: 1
                                       type: string
                                     target:
-                                      description: 'Deprecated: use cluster.'
                                       maxLength: 40
                                       nullable: true
                                       type: string
                                     until:
-                                      description: 'Deprecated: use successCondition.'
                                       maxLength: 4096
                                       minLength: 1
                                       type: string
                                   type: object
                                 when:
-                                  description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
                                   maxLength: 4096
                                   minLength: 1
                                   nullable: true
@@ -6658,22 +6763,18 @@ spec:
                 pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                 type: string
               setup:
-                description: Steps to run before the first cycle. If one of them fails, no cycle starts and the run fails.
+                description: Steps to run before the first cycle. If one of them fails, no cycle starts and the run fails. For the fields of a step, see `kubectl explain soakrun.spec.phases.steps`.
                 items:
-                  description: Step of a phase.
                   properties:
                     apply:
-                      description: Object to create or change with server-side apply.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         deleteAfter:
                           default: Run
-                          description: 'Scope after which the object is deleted if this step created it: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.'
                           enum:
                           - Phase
                           - Cycle
@@ -6681,14 +6782,11 @@ spec:
                           - Never
                           type: string
                         force:
-                          description: Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
                           type: boolean
                         manifest:
-                          description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
@@ -6696,21 +6794,16 @@ spec:
                       - manifest
                       type: object
                     assert:
-                      description: Conditions to check once.
                       nullable: true
                       properties:
                         conditions:
-                          description: Conditions to check, in order.
                           items:
-                            description: Condition with the message for its failure.
                             properties:
                               expression:
-                                description: CEL condition that must be true. It can also read the samples of monitors as `monitors.NAME`, which has `samples`, `minimum`, `mean`, `maximum` and `alerts`.
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
                               message:
-                                description: Message of the failure, which can contain `${...}`. By default, it quotes the condition.
                                 maxLength: 1024
                                 minLength: 1
                                 nullable: true
@@ -6725,10 +6818,8 @@ spec:
                       - conditions
                       type: object
                     background:
-                      description: Whether the step runs in the background, while the next steps run. It is stopped after the last one. A pod then fails only if it exits with an error, and a `wait` step fails if its condition is not met.
                       type: boolean
                     continueOnFailure:
-                      description: Whether the phase continues if the step fails. The phase can then succeed.
                       type: boolean
                     delete:
                       anyOf:
@@ -6736,38 +6827,30 @@ spec:
                         - objectRef
                       - required:
                         - resource
-                      description: Object to delete.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         ignoreNotFound:
                           default: true
-                          description: Whether the step succeeds if the object doesn't exist. Defaults to `true`.
                           type: boolean
                         objectRef:
-                          description: Object to delete.
                           properties:
                             apiVersion:
-                              description: API version of the object, such as `apps/v1`.
                               maxLength: 317
                               minLength: 1
                               type: string
                             kind:
-                              description: Kind of the object, such as `StatefulSet`.
                               maxLength: 63
                               minLength: 1
                               type: string
                             name:
-                              description: Name of the object.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             namespace:
-                              description: Namespace of the object. Defaults to the namespace of the run or injection.
                               maxLength: 1024
                               nullable: true
                               type: string
@@ -6777,7 +6860,6 @@ spec:
                           - name
                           type: object
                         resource:
-                          description: 'Deprecated: use objectRef.'
                           properties:
                             apiVersion:
                               maxLength: 317
@@ -6801,57 +6883,46 @@ spec:
                           - name
                           type: object
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         wait:
                           default: true
-                          description: Whether to wait until the object no longer exists. Defaults to `true`.
                           type: boolean
                       type: object
                     failFast:
-                      description: Whether a failed step of a parallel group stops the others. Defaults to `true`. If `false`, the others finish before the phase fails.
                       nullable: true
                       type: boolean
                     forEach:
-                      description: Items for which the step runs, one after the other. Its expressions read the item as `item`. The steps for the items are called `STEP/ITEM`, or `STEP/1`, `STEP/2` and so on if an item can't be a name. Not for parallel groups.
                       nullable: true
                       properties:
                         items:
-                          description: List of items. Each can contain parameters, as in `${params.NAME}`.
                           items:
                             maxLength: 1024
                             type: string
                           maxItems: 64
                           type: array
                         parameter:
-                          description: Name of a parameter that contains the items, separated by commas. If it is empty, the step doesn't run.
                           maxLength: 63
                           minLength: 1
                           nullable: true
                           type: string
                         step:
-                          description: Name of an earlier `list` step. The items are the names of the listed objects. The steps for these items are called `STEP/1`, `STEP/2` and so on.
                           maxLength: 40
                           minLength: 1
                           nullable: true
                           type: string
                       type: object
                     http:
-                      description: HTTP request that the operator sends.
                       nullable: true
                       properties:
                         auth:
-                          description: Credentials from a Secret, which the service account must be able to read.
                           nullable: true
                           properties:
                             basic:
-                              description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
                               nullable: true
                               properties:
                                 secretName:
-                                  description: Name of the Secret.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -6859,20 +6930,16 @@ spec:
                               - secretName
                               type: object
                             bearerToken:
-                              description: Secret with a bearer token.
                               nullable: true
                               properties:
                                 configMapKeyRef:
-                                  description: Key of a ConfigMap.
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     name:
-                                      description: Name of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -6881,16 +6948,13 @@ spec:
                                   - name
                                   type: object
                                 secretKeyRef:
-                                  description: Key of a Secret.
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     name:
-                                      description: Name of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -6901,56 +6965,44 @@ spec:
                               type: object
                           type: object
                         body:
-                          description: Body of the request.
                           maxLength: 65536
                           nullable: true
                           type: string
                         caBundle:
-                          description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                           maxLength: 65536
                           nullable: true
                           type: string
                         cluster:
-                          description: Role or cluster of `service`. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         expect:
-                          description: 'Deprecated: use successCondition.'
                           maxLength: 4096
                           minLength: 1
                           nullable: true
                           type: string
                         headers:
-                          description: HTTP headers of the request.
                           items:
-                            description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                             properties:
                               name:
-                                description: Name of the header.
                                 maxLength: 256
                                 minLength: 1
                                 type: string
                               value:
-                                description: Value of the header.
                                 maxLength: 4096
                                 nullable: true
                                 type: string
                               valueFrom:
-                                description: Secret or ConfigMap with the value of the header.
                                 nullable: true
                                 properties:
                                   configMapKeyRef:
-                                    description: Key of a ConfigMap.
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
                                       name:
-                                        description: Name of the object.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -6959,16 +7011,13 @@ spec:
                                     - name
                                     type: object
                                   secretKeyRef:
-                                    description: Key of a Secret.
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
                                       name:
-                                        description: Name of the object.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -6986,36 +7035,29 @@ spec:
                           - name
                           x-kubernetes-list-type: map
                         method:
-                          description: 'HTTP method: `GET` (default), `HEAD`, `POST`, `PUT`, `PATCH` or `DELETE`.'
                           nullable: true
                           pattern: ^(GET|HEAD|POST|PUT|PATCH|DELETE)$
                           type: string
                         service:
-                          description: Service to which the API server of its cluster forwards the request. This also works on other clusters.
                           nullable: true
                           properties:
                             name:
-                              description: Name of the Service.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             namespace:
-                              description: Namespace of the Service. Defaults to the namespace of the run.
                               maxLength: 1024
                               nullable: true
                               type: string
                             path:
-                              description: Path of the request, such as `/orders?state=open`. Defaults to `/`.
                               maxLength: 2048
                               nullable: true
                               type: string
                             port:
-                              description: Number or name of the Service's port.
                               maxLength: 1024
                               minimum: 0.0
                               x-kubernetes-int-or-string: true
                             scheme:
-                              description: 'Protocol of the port: `HTTP` (default) or `HTTPS`. The API server does not verify the certificate of the Service.'
                               enum:
                               - HTTP
                               - HTTPS
@@ -7025,35 +7067,28 @@ spec:
                           - port
                           type: object
                         successCondition:
-                          description: CEL condition on `response` under which the step succeeds. `response` has `status`, `headers`, `body`, `json` and `durationMilliseconds`. Defaults to `response.status < 400`.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
                           type: string
                         tls:
-                          description: Certificates for a URL with the scheme `https`.
                           nullable: true
                           properties:
                             caBundle:
-                              description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                               maxLength: 65536
                               nullable: true
                               type: string
                             caBundleFrom:
-                              description: Secret or ConfigMap with these certificates, instead of `caBundle`.
                               nullable: true
                               properties:
                                 configMapKeyRef:
-                                  description: Key of a ConfigMap.
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     name:
-                                      description: Name of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -7062,16 +7097,13 @@ spec:
                                   - name
                                   type: object
                                 secretKeyRef:
-                                  description: Key of a Secret.
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     name:
-                                      description: Name of the object.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -7081,11 +7113,9 @@ spec:
                                   type: object
                               type: object
                             clientCertificate:
-                              description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
                               nullable: true
                               properties:
                                 secretName:
-                                  description: Name of the Secret.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -7093,62 +7123,50 @@ spec:
                               - secretName
                               type: object
                             insecureSkipVerify:
-                              description: Whether to accept any certificate of the server, such as a self-signed one.
                               type: boolean
                             serverName:
-                              description: Name that the certificate of the server must have. Defaults to the host of the URL.
                               maxLength: 253
                               minLength: 1
                               nullable: true
                               type: string
                           type: object
                         url:
-                          description: URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
                           maxLength: 2048
                           minLength: 1
                           nullable: true
                           type: string
                       type: object
                     inject:
-                      description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the fault is injected. Defaults to the operator's cluster. The `FailureInjection` itself is always created in the namespace of the run.
                           maxLength: 40
                           nullable: true
                           type: string
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         template:
-                          description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                       required:
                       - template
                       type: object
                     job:
-                      description: Job to run, for steps that need completions, parallelism or a pod failure policy.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         metadata:
-                          description: Metadata of the Job. Only `labels` and `annotations` are used.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         spec:
-                          description: Spec of the Job.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
@@ -7156,7 +7174,6 @@ spec:
                       - spec
                       type: object
                     jobTemplate:
-                      description: 'Deprecated: use job.'
                       nullable: true
                       properties:
                         cluster:
@@ -7177,48 +7194,38 @@ spec:
                       - spec
                       type: object
                     list:
-                      description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                       nullable: true
                       properties:
                         apiVersion:
-                          description: API version of the objects, such as `apps/v1`.
                           maxLength: 317
                           minLength: 1
                           type: string
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         kind:
-                          description: Kind of the objects, such as `StatefulSet`.
                           maxLength: 63
                           minLength: 1
                           type: string
                         limit:
                           default: 16
-                          description: Maximum number of objects, from 1 to 64. If there are more, the step fails. Defaults to 16.
                           maximum: 64.0
                           minimum: 1.0
                           type: integer
                         namespace:
-                          description: Namespace of the objects. Defaults to the namespace of the run.
                           maxLength: 1024
                           nullable: true
                           type: string
                         selector:
-                          description: Label selector for the objects. Defaults to all objects of the kind.
                           properties:
                             matchExpressions:
-                              description: Requirements that the labels of the objects must meet.
                               items:
                                 properties:
                                   key:
-                                    description: Key of the label.
                                     maxLength: 1024
                                     type: string
                                   operator:
-                                    description: How the label is compared with the values.
                                     enum:
                                     - In
                                     - NotIn
@@ -7226,7 +7233,6 @@ spec:
                                     - DoesNotExist
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
                                     items:
                                       maxLength: 1024
                                       type: string
@@ -7242,7 +7248,6 @@ spec:
                               additionalProperties:
                                 maxLength: 1024
                                 type: string
-                              description: Labels that the objects must have.
                               maxProperties: 32
                               type: object
                           type: object
@@ -7251,29 +7256,23 @@ spec:
                       - kind
                       type: object
                     load:
-                      description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
                       nullable: true
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                     name:
-                      description: Name of the step. It must be unique within the phase.
                       maxLength: 40
                       minLength: 1
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     outputs:
-                      description: Values that the step returns from its object or response. Pods write them to `outputsFile` instead.
                       items:
-                        description: Value that a step returns.
                         properties:
                           name:
-                            description: Name of the output. Later expressions read its value as `steps.STEP.outputs.NAME`.
                             maxLength: 63
                             minLength: 1
                             pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                             type: string
                           value:
-                            description: CEL expression for the value, which must be a number, a boolean or a string. It can read `object`, the object of the step, or in an `http` step `response`.
                             maxLength: 4096
                             minLength: 1
                             type: string
@@ -7287,22 +7286,17 @@ spec:
                       - name
                       x-kubernetes-list-type: map
                     parallel:
-                      description: Steps that start together, up to 16. The next step starts after all of them have finished.
                       items:
-                        description: Member of a parallel group.
                         properties:
                           apply:
-                            description: Object to create or change with server-side apply.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               deleteAfter:
                                 default: Run
-                                description: 'Scope after which the object is deleted if this step created it: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object.'
                                 enum:
                                 - Phase
                                 - Cycle
@@ -7310,14 +7304,11 @@ spec:
                                 - Never
                                 type: string
                               force:
-                                description: Whether to take over fields that belong to another field manager. Otherwise, the step fails if there are such fields.
                                 type: boolean
                               manifest:
-                                description: Manifest of the object, with `apiVersion`, `kind` and `metadata.name`. The `items` of a manifest with the kind `List` are applied in order, as the steps `NAME/1`, `NAME/2` and so on.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
@@ -7325,21 +7316,16 @@ spec:
                             - manifest
                             type: object
                           assert:
-                            description: Conditions to check once.
                             nullable: true
                             properties:
                               conditions:
-                                description: Conditions to check, in order.
                                 items:
-                                  description: Condition with the message for its failure.
                                   properties:
                                     expression:
-                                      description: CEL condition that must be true. It can also read the samples of monitors as `monitors.NAME`, which has `samples`, `minimum`, `mean`, `maximum` and `alerts`.
                                       maxLength: 4096
                                       minLength: 1
                                       type: string
                                     message:
-                                      description: Message of the failure, which can contain `${...}`. By default, it quotes the condition.
                                       maxLength: 1024
                                       minLength: 1
                                       nullable: true
@@ -7354,7 +7340,6 @@ spec:
                             - conditions
                             type: object
                           continueOnFailure:
-                            description: Whether the phase continues if the step fails. The phase can then succeed.
                             type: boolean
                           delete:
                             anyOf:
@@ -7362,38 +7347,30 @@ spec:
                               - objectRef
                             - required:
                               - resource
-                            description: Object to delete.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               ignoreNotFound:
                                 default: true
-                                description: Whether the step succeeds if the object doesn't exist. Defaults to `true`.
                                 type: boolean
                               objectRef:
-                                description: Object to delete.
                                 properties:
                                   apiVersion:
-                                    description: API version of the object, such as `apps/v1`.
                                     maxLength: 317
                                     minLength: 1
                                     type: string
                                   kind:
-                                    description: Kind of the object, such as `StatefulSet`.
                                     maxLength: 63
                                     minLength: 1
                                     type: string
                                   name:
-                                    description: Name of the object.
                                     maxLength: 1024
                                     minLength: 1
                                     type: string
                                   namespace:
-                                    description: Namespace of the object. Defaults to the namespace of the run or injection.
                                     maxLength: 1024
                                     nullable: true
                                     type: string
@@ -7403,7 +7380,6 @@ spec:
                                 - name
                                 type: object
                               resource:
-                                description: 'Deprecated: use objectRef.'
                                 properties:
                                   apiVersion:
                                     maxLength: 317
@@ -7427,29 +7403,23 @@ spec:
                                 - name
                                 type: object
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               wait:
                                 default: true
-                                description: Whether to wait until the object no longer exists. Defaults to `true`.
                                 type: boolean
                             type: object
                           http:
-                            description: HTTP request that the operator sends.
                             nullable: true
                             properties:
                               auth:
-                                description: Credentials from a Secret, which the service account must be able to read.
                                 nullable: true
                                 properties:
                                   basic:
-                                    description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
                                     nullable: true
                                     properties:
                                       secretName:
-                                        description: Name of the Secret.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -7457,20 +7427,16 @@ spec:
                                     - secretName
                                     type: object
                                   bearerToken:
-                                    description: Secret with a bearer token.
                                     nullable: true
                                     properties:
                                       configMapKeyRef:
-                                        description: Key of a ConfigMap.
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
                                           name:
-                                            description: Name of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -7479,16 +7445,13 @@ spec:
                                         - name
                                         type: object
                                       secretKeyRef:
-                                        description: Key of a Secret.
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
                                           name:
-                                            description: Name of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -7499,56 +7462,44 @@ spec:
                                     type: object
                                 type: object
                               body:
-                                description: Body of the request.
                                 maxLength: 65536
                                 nullable: true
                                 type: string
                               caBundle:
-                                description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                                 maxLength: 65536
                                 nullable: true
                                 type: string
                               cluster:
-                                description: Role or cluster of `service`. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               expect:
-                                description: 'Deprecated: use successCondition.'
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
                                 type: string
                               headers:
-                                description: HTTP headers of the request.
                                 items:
-                                  description: HTTP header. Exactly one of `value` and `valueFrom` is set.
                                   properties:
                                     name:
-                                      description: Name of the header.
                                       maxLength: 256
                                       minLength: 1
                                       type: string
                                     value:
-                                      description: Value of the header.
                                       maxLength: 4096
                                       nullable: true
                                       type: string
                                     valueFrom:
-                                      description: Secret or ConfigMap with the value of the header.
                                       nullable: true
                                       properties:
                                         configMapKeyRef:
-                                          description: Key of a ConfigMap.
                                           nullable: true
                                           properties:
                                             key:
-                                              description: Key in the data of the object.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
                                             name:
-                                              description: Name of the object.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
@@ -7557,16 +7508,13 @@ spec:
                                           - name
                                           type: object
                                         secretKeyRef:
-                                          description: Key of a Secret.
                                           nullable: true
                                           properties:
                                             key:
-                                              description: Key in the data of the object.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
                                             name:
-                                              description: Name of the object.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
@@ -7584,36 +7532,29 @@ spec:
                                 - name
                                 x-kubernetes-list-type: map
                               method:
-                                description: 'HTTP method: `GET` (default), `HEAD`, `POST`, `PUT`, `PATCH` or `DELETE`.'
                                 nullable: true
                                 pattern: ^(GET|HEAD|POST|PUT|PATCH|DELETE)$
                                 type: string
                               service:
-                                description: Service to which the API server of its cluster forwards the request. This also works on other clusters.
                                 nullable: true
                                 properties:
                                   name:
-                                    description: Name of the Service.
                                     maxLength: 1024
                                     minLength: 1
                                     type: string
                                   namespace:
-                                    description: Namespace of the Service. Defaults to the namespace of the run.
                                     maxLength: 1024
                                     nullable: true
                                     type: string
                                   path:
-                                    description: Path of the request, such as `/orders?state=open`. Defaults to `/`.
                                     maxLength: 2048
                                     nullable: true
                                     type: string
                                   port:
-                                    description: Number or name of the Service's port.
                                     maxLength: 1024
                                     minimum: 0.0
                                     x-kubernetes-int-or-string: true
                                   scheme:
-                                    description: 'Protocol of the port: `HTTP` (default) or `HTTPS`. The API server does not verify the certificate of the Service.'
                                     enum:
                                     - HTTP
                                     - HTTPS
@@ -7623,35 +7564,28 @@ spec:
                                 - port
                                 type: object
                               successCondition:
-                                description: CEL condition on `response` under which the step succeeds. `response` has `status`, `headers`, `body`, `json` and `durationMilliseconds`. Defaults to `response.status < 400`.
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
                                 type: string
                               tls:
-                                description: Certificates for a URL with the scheme `https`.
                                 nullable: true
                                 properties:
                                   caBundle:
-                                    description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
                                     maxLength: 65536
                                     nullable: true
                                     type: string
                                   caBundleFrom:
-                                    description: Secret or ConfigMap with these certificates, instead of `caBundle`.
                                     nullable: true
                                     properties:
                                       configMapKeyRef:
-                                        description: Key of a ConfigMap.
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
                                           name:
-                                            description: Name of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -7660,16 +7594,13 @@ spec:
                                         - name
                                         type: object
                                       secretKeyRef:
-                                        description: Key of a Secret.
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
                                           name:
-                                            description: Name of the object.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -7679,11 +7610,9 @@ spec:
                                         type: object
                                     type: object
                                   clientCertificate:
-                                    description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
                                     nullable: true
                                     properties:
                                       secretName:
-                                        description: Name of the Secret.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -7691,62 +7620,50 @@ spec:
                                     - secretName
                                     type: object
                                   insecureSkipVerify:
-                                    description: Whether to accept any certificate of the server, such as a self-signed one.
                                     type: boolean
                                   serverName:
-                                    description: Name that the certificate of the server must have. Defaults to the host of the URL.
                                     maxLength: 253
                                     minLength: 1
                                     nullable: true
                                     type: string
                                 type: object
                               url:
-                                description: URL of the request, with the scheme `http` or `https`. The operator sends the request, so the host name of a Service must include its namespace, as in `http://shop.shop.svc`. Use `service` for Services that the operator can't reach.
                                 maxLength: 2048
                                 minLength: 1
                                 nullable: true
                                 type: string
                             type: object
                           inject:
-                            description: Fault to inject. The step waits until the fault is reverted and the system has recovered. It returns the outputs `fault`, `targets`, `injectedAt`, `activeSeconds` and `timeToRecoverSeconds`. If the fault is reversible, the step also returns `revertedAt`. Under load, `failedRequests` and `failingSeconds` are added when the cycle ends.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the fault is injected. Defaults to the operator's cluster. The `FailureInjection` itself is always created in the namespace of the run.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               template:
-                                description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             required:
                             - template
                             type: object
                           job:
-                            description: Job to run, for steps that need completions, parallelism or a pod failure policy.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               metadata:
-                                description: Metadata of the Job. Only `labels` and `annotations` are used.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               spec:
-                                description: Spec of the Job.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
@@ -7754,7 +7671,6 @@ spec:
                             - spec
                             type: object
                           jobTemplate:
-                            description: 'Deprecated: use job.'
                             nullable: true
                             properties:
                               cluster:
@@ -7775,48 +7691,38 @@ spec:
                             - spec
                             type: object
                           list:
-                            description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                             nullable: true
                             properties:
                               apiVersion:
-                                description: API version of the objects, such as `apps/v1`.
                                 maxLength: 317
                                 minLength: 1
                                 type: string
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               kind:
-                                description: Kind of the objects, such as `StatefulSet`.
                                 maxLength: 63
                                 minLength: 1
                                 type: string
                               limit:
                                 default: 16
-                                description: Maximum number of objects, from 1 to 64. If there are more, the step fails. Defaults to 16.
                                 maximum: 64.0
                                 minimum: 1.0
                                 type: integer
                               namespace:
-                                description: Namespace of the objects. Defaults to the namespace of the run.
                                 maxLength: 1024
                                 nullable: true
                                 type: string
                               selector:
-                                description: Label selector for the objects. Defaults to all objects of the kind.
                                 properties:
                                   matchExpressions:
-                                    description: Requirements that the labels of the objects must meet.
                                     items:
                                       properties:
                                         key:
-                                          description: Key of the label.
                                           maxLength: 1024
                                           type: string
                                         operator:
-                                          description: How the label is compared with the values.
                                           enum:
                                           - In
                                           - NotIn
@@ -7824,7 +7730,6 @@ spec:
                                           - DoesNotExist
                                           type: string
                                         values:
-                                          description: Values for `In` and `NotIn`.
                                           items:
                                             maxLength: 1024
                                             type: string
@@ -7840,7 +7745,6 @@ spec:
                                     additionalProperties:
                                       maxLength: 1024
                                       type: string
-                                    description: Labels that the objects must have.
                                     maxProperties: 32
                                     type: object
                                 type: object
@@ -7849,29 +7753,23 @@ spec:
                             - kind
                             type: object
                           load:
-                            description: Load to send, with a `duration` and the fields of `spec.loads` except `name`. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
                             nullable: true
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
                           name:
-                            description: Name of the step. It must be unique within the group.
                             maxLength: 40
                             minLength: 1
                             pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                             type: string
                           outputs:
-                            description: Values that the step returns from its object or response. Pods write them to `outputsFile` instead.
                             items:
-                              description: Value that a step returns.
                               properties:
                                 name:
-                                  description: Name of the output. Later expressions read its value as `steps.STEP.outputs.NAME`.
                                   maxLength: 63
                                   minLength: 1
                                   pattern: ^[A-Za-z_][A-Za-z0-9_]*$
                                   type: string
                                 value:
-                                  description: CEL expression for the value, which must be a number, a boolean or a string. It can read `object`, the object of the step, or in an `http` step `response`.
                                   maxLength: 4096
                                   minLength: 1
                                   type: string
@@ -7890,34 +7788,27 @@ spec:
                               - objectRef
                             - required:
                               - resource
-                            description: Patch to apply to an existing object.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               objectRef:
-                                description: Object to patch.
                                 properties:
                                   apiVersion:
-                                    description: API version of the object, such as `apps/v1`.
                                     maxLength: 317
                                     minLength: 1
                                     type: string
                                   kind:
-                                    description: Kind of the object, such as `StatefulSet`.
                                     maxLength: 63
                                     minLength: 1
                                     type: string
                                   name:
-                                    description: Name of the object.
                                     maxLength: 1024
                                     minLength: 1
                                     type: string
                                   namespace:
-                                    description: Namespace of the object. Defaults to the namespace of the run or injection.
                                     maxLength: 1024
                                     nullable: true
                                     type: string
@@ -7927,10 +7818,8 @@ spec:
                                 - name
                                 type: object
                               patch:
-                                description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                                 x-kubernetes-preserve-unknown-fields: true
                               resource:
-                                description: 'Deprecated: use objectRef.'
                                 properties:
                                   apiVersion:
                                     maxLength: 317
@@ -7954,18 +7843,15 @@ spec:
                                 - name
                                 type: object
                               subresource:
-                                description: Subresource to patch, such as `status`. Defaults to the object itself.
                                 maxLength: 63
                                 nullable: true
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               type:
                                 default: Merge
-                                description: 'Type of the patch: `Merge` (JSON merge patch, default), `JSON` (JSON patch) or `Strategic` (strategic merge patch, only for built-in kinds).'
                                 enum:
                                 - Merge
                                 - JSON
@@ -7976,16 +7862,13 @@ spec:
                             - patch
                             type: object
                           pendingTimeout:
-                            description: Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
                             maxLength: 32
                             nullable: true
                             type: string
                           pod:
-                            description: Pod to run. The exit code of its first container determines whether the step succeeds.
                             nullable: true
                             properties:
                               acceptedExitCodes:
-                                description: Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
                                 items:
                                   format: int32
                                   maximum: 127.0
@@ -7994,29 +7877,24 @@ spec:
                                 maxItems: 16
                                 type: array
                               args:
-                                description: Arguments for the entrypoint.
                                 items:
                                   maxLength: 32768
                                   type: string
                                 maxItems: 256
                                 type: array
                               artifacts:
-                                description: Files of the container to store in the object store. Requires `results.objectStore`.
                                 nullable: true
                                 properties:
                                   directory:
-                                    description: Directory in the first container whose files are stored. The path is also in `SOAK_ARTIFACTS`. Defaults to `/soak/artifacts`.
                                     maxLength: 512
                                     nullable: true
                                     type: string
                                   maxBytes:
-                                    description: Maximum total size of the files in bytes, up to 33554432 (32 MiB). Defaults to 5242880 (5 MiB). After compression, at most 5 MiB are stored.
                                     maximum: 33554432.0
                                     minimum: 1.0
                                     nullable: true
                                     type: integer
                                   paths:
-                                    description: Patterns for the files to store, such as `*.json` or `screens/**`. `*` and `?` match characters of one name, `**` matches any number of directories. Defaults to all files.
                                     items:
                                       maxLength: 256
                                       minLength: 1
@@ -8025,19 +7903,16 @@ spec:
                                     type: array
                                 type: object
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               command:
-                                description: Entrypoint of the container. Defaults to the entrypoint of the image.
                                 items:
                                   maxLength: 32768
                                   type: string
                                 maxItems: 64
                                 type: array
                               env:
-                                description: Environment variables of the container, each with `name` and `value` or `valueFrom`.
                                 items:
                                   type: object
                                   x-kubernetes-preserve-unknown-fields: true
@@ -8046,50 +7921,40 @@ spec:
                               files:
                                 additionalProperties:
                                   type: string
-                                description: Text files by name, which are mounted at `/soak/files`. They are read-only and executable, and can have 200,000 bytes in total.
                                 maxProperties: 16
                                 type: object
                               image:
-                                description: Image of the container. Required, unless the first container in `template` has an image.
                                 maxLength: 1024
                                 nullable: true
                                 type: string
                               outputsFile:
-                                description: 'File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to `/dev/termination-log`.'
                                 maxLength: 512
                                 nullable: true
                                 type: string
                               resources:
-                                description: Resource requests and limits of the container.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               resultsFile:
-                                description: 'Deprecated: use outputsFile.'
                                 maxLength: 512
                                 nullable: true
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               template:
-                                description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                             type: object
                           resource:
-                            description: Object of any kind to create. The step waits until the object meets its success or failure condition.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               deleteAfter:
                                 default: Run
-                                description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops the step.'
                                 enum:
                                 - Phase
                                 - Cycle
@@ -8097,22 +7962,18 @@ spec:
                                 - Never
                                 type: string
                               failureCondition:
-                                description: CEL condition on `object` under which the step fails.
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
                                 type: string
                               manifest:
-                                description: Manifest of the object. Without `metadata.name`, each attempt generates a name.
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               successCondition:
-                                description: CEL condition on `object` under which the step succeeds.
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
@@ -8121,21 +7982,17 @@ spec:
                             - successCondition
                             type: object
                           retry:
-                            description: Policy for repeating the step if it fails. Without it, the phase fails.
                             nullable: true
                             properties:
                               backoff:
-                                description: Delay before the first retry. It doubles with each further retry, up to 5m. Defaults to 1s.
                                 maxLength: 32
                                 nullable: true
                                 type: string
                               limit:
-                                description: Maximum number of retries after the first attempt, from 1 to 100.
                                 maximum: 100.0
                                 minimum: 1.0
                                 type: integer
                               when:
-                                description: CEL condition on `failure`, which has `reason`, `message`, `transient`, `exitCode` and `class`. A retry starts only if it is true. If unset, each failure is retried.
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
@@ -8149,34 +8006,27 @@ spec:
                               - objectRef
                             - required:
                               - resource
-                            description: Number of replicas to set on an object.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               objectRef:
-                                description: Object to scale. Its kind must have a scale subresource, as a `Deployment` has.
                                 properties:
                                   apiVersion:
-                                    description: API version of the object, such as `apps/v1`.
                                     maxLength: 317
                                     minLength: 1
                                     type: string
                                   kind:
-                                    description: Kind of the object, such as `StatefulSet`.
                                     maxLength: 63
                                     minLength: 1
                                     type: string
                                   name:
-                                    description: Name of the object.
                                     maxLength: 1024
                                     minLength: 1
                                     type: string
                                   namespace:
-                                    description: Namespace of the object. Defaults to the namespace of the run or injection.
                                     maxLength: 1024
                                     nullable: true
                                     type: string
@@ -8186,12 +8036,10 @@ spec:
                                 - name
                                 type: object
                               replicas:
-                                description: Number of replicas, or an expression such as `${params.replicas}`.
                                 maxLength: 1024
                                 minimum: 0.0
                                 x-kubernetes-int-or-string: true
                               resource:
-                                description: 'Deprecated: use objectRef.'
                                 properties:
                                   apiVersion:
                                     maxLength: 317
@@ -8215,30 +8063,25 @@ spec:
                                 - name
                                 type: object
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               wait:
                                 default: true
-                                description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                                 type: boolean
                             required:
                             - replicas
                             type: object
                           sleep:
-                            description: Time to wait.
                             nullable: true
                             properties:
                               duration:
-                                description: Time to wait, such as `30s`.
                                 maxLength: 32
                                 type: string
                             required:
                             - duration
                             type: object
                           timeout:
-                            description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
                             maxLength: 32
                             nullable: true
                             type: string
@@ -8254,46 +8097,37 @@ spec:
                               - objectRef
                             - required:
                               - resource
-                            description: Condition on an object to wait for.
                             nullable: true
                             properties:
                               cluster:
-                                description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               failWhen:
-                                description: 'Deprecated: use failureCondition.'
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
                                 type: string
                               failureCondition:
-                                description: CEL condition on `object` under which the step fails immediately.
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
                                 type: string
                               objectRef:
-                                description: Object on which the conditions are evaluated.
                                 properties:
                                   apiVersion:
-                                    description: API version of the object, such as `apps/v1`.
                                     maxLength: 317
                                     minLength: 1
                                     type: string
                                   kind:
-                                    description: Kind of the object, such as `StatefulSet`.
                                     maxLength: 63
                                     minLength: 1
                                     type: string
                                   name:
-                                    description: Name of the object.
                                     maxLength: 1024
                                     minLength: 1
                                     type: string
                                   namespace:
-                                    description: Namespace of the object. Defaults to the namespace of the run or injection.
                                     maxLength: 1024
                                     nullable: true
                                     type: string
@@ -8303,7 +8137,6 @@ spec:
                                 - name
                                 type: object
                               resource:
-                                description: 'Deprecated: use objectRef.'
                                 properties:
                                   apiVersion:
                                     maxLength: 317
@@ -8327,23 +8160,19 @@ spec:
                                 - name
                                 type: object
                               successCondition:
-                                description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
                                 maxLength: 40
                                 nullable: true
                                 type: string
                               until:
-                                description: 'Deprecated: use successCondition.'
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
                             type: object
                           when:
-                            description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
                             maxLength: 4096
                             minLength: 1
                             nullable: true
@@ -8363,34 +8192,27 @@ spec:
                         - objectRef
                       - required:
                         - resource
-                      description: Patch to apply to an existing object.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         objectRef:
-                          description: Object to patch.
                           properties:
                             apiVersion:
-                              description: API version of the object, such as `apps/v1`.
                               maxLength: 317
                               minLength: 1
                               type: string
                             kind:
-                              description: Kind of the object, such as `StatefulSet`.
                               maxLength: 63
                               minLength: 1
                               type: string
                             name:
-                              description: Name of the object.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             namespace:
-                              description: Namespace of the object. Defaults to the namespace of the run or injection.
                               maxLength: 1024
                               nullable: true
                               type: string
@@ -8400,10 +8222,8 @@ spec:
                           - name
                           type: object
                         patch:
-                          description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                           x-kubernetes-preserve-unknown-fields: true
                         resource:
-                          description: 'Deprecated: use objectRef.'
                           properties:
                             apiVersion:
                               maxLength: 317
@@ -8427,18 +8247,15 @@ spec:
                           - name
                           type: object
                         subresource:
-                          description: Subresource to patch, such as `status`. Defaults to the object itself.
                           maxLength: 63
                           nullable: true
                           type: string
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         type:
                           default: Merge
-                          description: 'Type of the patch: `Merge` (JSON merge patch, default), `JSON` (JSON patch) or `Strategic` (strategic merge patch, only for built-in kinds).'
                           enum:
                           - Merge
                           - JSON
@@ -8449,16 +8266,13 @@ spec:
                       - patch
                       type: object
                     pendingTimeout:
-                      description: Maximum time for the pods of a `pod` or `load` step to start, including image pulls and init containers, and for a background step to become ready. For all kinds of steps, also the maximum time to wait for a quota. Defaults to 5m.
                       maxLength: 32
                       nullable: true
                       type: string
                     pod:
-                      description: Pod to run. The exit code of its first container determines whether the step succeeds.
                       nullable: true
                       properties:
                         acceptedExitCodes:
-                          description: Exit codes other than 0 with which the step succeeds, from 1 to 127. For example, k6 exits with 99 if it misses its own thresholds.
                           items:
                             format: int32
                             maximum: 127.0
@@ -8467,29 +8281,24 @@ spec:
                           maxItems: 16
                           type: array
                         args:
-                          description: Arguments for the entrypoint.
                           items:
                             maxLength: 32768
                             type: string
                           maxItems: 256
                           type: array
                         artifacts:
-                          description: Files of the container to store in the object store. Requires `results.objectStore`.
                           nullable: true
                           properties:
                             directory:
-                              description: Directory in the first container whose files are stored. The path is also in `SOAK_ARTIFACTS`. Defaults to `/soak/artifacts`.
                               maxLength: 512
                               nullable: true
                               type: string
                             maxBytes:
-                              description: Maximum total size of the files in bytes, up to 33554432 (32 MiB). Defaults to 5242880 (5 MiB). After compression, at most 5 MiB are stored.
                               maximum: 33554432.0
                               minimum: 1.0
                               nullable: true
                               type: integer
                             paths:
-                              description: Patterns for the files to store, such as `*.json` or `screens/**`. `*` and `?` match characters of one name, `**` matches any number of directories. Defaults to all files.
                               items:
                                 maxLength: 256
                                 minLength: 1
@@ -8498,19 +8307,16 @@ spec:
                               type: array
                           type: object
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         command:
-                          description: Entrypoint of the container. Defaults to the entrypoint of the image.
                           items:
                             maxLength: 32768
                             type: string
                           maxItems: 64
                           type: array
                         env:
-                          description: Environment variables of the container, each with `name` and `value` or `valueFrom`.
                           items:
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
@@ -8519,56 +8325,45 @@ spec:
                         files:
                           additionalProperties:
                             type: string
-                          description: Text files by name, which are mounted at `/soak/files`. They are read-only and executable, and can have 200,000 bytes in total.
                           maxProperties: 16
                           type: object
                         image:
-                          description: Image of the container. Required, unless the first container in `template` has an image.
                           maxLength: 1024
                           nullable: true
                           type: string
                         outputsFile:
-                          description: 'File in the container with the outputs of the step: a JSON object or `NAME=VALUE` lines, up to 4,096 bytes. Defaults to `/dev/termination-log`.'
                           maxLength: 512
                           nullable: true
                           type: string
                         resources:
-                          description: Resource requests and limits of the container.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         resultsFile:
-                          description: 'Deprecated: use outputsFile.'
                           maxLength: 512
                           nullable: true
                           type: string
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         template:
-                          description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                       type: object
                     readyCondition:
-                      description: CEL condition on `object`, the object of this background step. The next step starts when it is true, or by default when the object exists and, for a Job, a pod is ready. Only for the kinds `job`, `resource` and `inject`. For a `pod` step, set the readiness probe of its first container instead. `pendingTimeout` limits the wait.
                       maxLength: 4096
                       minLength: 1
                       nullable: true
                       type: string
                     resource:
-                      description: Object of any kind to create. The step waits until the object meets its success or failure condition.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         deleteAfter:
                           default: Run
-                          description: 'Scope after which the object is deleted: `Phase`, `Cycle` or `Run` (default). `Never` keeps the object, unless the operator stops the step.'
                           enum:
                           - Phase
                           - Cycle
@@ -8576,22 +8371,18 @@ spec:
                           - Never
                           type: string
                         failureCondition:
-                          description: CEL condition on `object` under which the step fails.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
                           type: string
                         manifest:
-                          description: Manifest of the object. Without `metadata.name`, each attempt generates a name.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         successCondition:
-                          description: CEL condition on `object` under which the step succeeds.
                           maxLength: 4096
                           minLength: 1
                           type: string
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
@@ -8600,21 +8391,17 @@ spec:
                       - successCondition
                       type: object
                     retry:
-                      description: Policy for repeating the step if it fails. Without it, the phase fails.
                       nullable: true
                       properties:
                         backoff:
-                          description: Delay before the first retry. It doubles with each further retry, up to 5m. Defaults to 1s.
                           maxLength: 32
                           nullable: true
                           type: string
                         limit:
-                          description: Maximum number of retries after the first attempt, from 1 to 100.
                           maximum: 100.0
                           minimum: 1.0
                           type: integer
                         when:
-                          description: CEL condition on `failure`, which has `reason`, `message`, `transient`, `exitCode` and `class`. A retry starts only if it is true. If unset, each failure is retried.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
@@ -8628,34 +8415,27 @@ spec:
                         - objectRef
                       - required:
                         - resource
-                      description: Number of replicas to set on an object.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         objectRef:
-                          description: Object to scale. Its kind must have a scale subresource, as a `Deployment` has.
                           properties:
                             apiVersion:
-                              description: API version of the object, such as `apps/v1`.
                               maxLength: 317
                               minLength: 1
                               type: string
                             kind:
-                              description: Kind of the object, such as `StatefulSet`.
                               maxLength: 63
                               minLength: 1
                               type: string
                             name:
-                              description: Name of the object.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             namespace:
-                              description: Namespace of the object. Defaults to the namespace of the run or injection.
                               maxLength: 1024
                               nullable: true
                               type: string
@@ -8665,12 +8445,10 @@ spec:
                           - name
                           type: object
                         replicas:
-                          description: Number of replicas, or an expression such as `${params.replicas}`.
                           maxLength: 1024
                           minimum: 0.0
                           x-kubernetes-int-or-string: true
                         resource:
-                          description: 'Deprecated: use objectRef.'
                           properties:
                             apiVersion:
                               maxLength: 317
@@ -8694,30 +8472,25 @@ spec:
                           - name
                           type: object
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         wait:
                           default: true
-                          description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
                           type: boolean
                       required:
                       - replicas
                       type: object
                     sleep:
-                      description: Time to wait.
                       nullable: true
                       properties:
                         duration:
-                          description: Time to wait, such as `30s`.
                           maxLength: 32
                           type: string
                       required:
                       - duration
                       type: object
                     timeout:
-                      description: Maximum duration of a step attempt. For a `pod` step, it starts when the pod is running. Defaults to 30m, or to the time that a `sleep`, `load` or `inject` step needs. A `pod`, `job`, `load`, `resource` or `inject` step in the background runs until its phase ends.
                       maxLength: 32
                       nullable: true
                       type: string
@@ -8733,46 +8506,37 @@ spec:
                         - objectRef
                       - required:
                         - resource
-                      description: Condition on an object to wait for.
                       nullable: true
                       properties:
                         cluster:
-                          description: Role or cluster on which the step acts. Defaults to the operator's cluster.
                           maxLength: 40
                           nullable: true
                           type: string
                         failWhen:
-                          description: 'Deprecated: use failureCondition.'
                           maxLength: 4096
                           minLength: 1
                           nullable: true
                           type: string
                         failureCondition:
-                          description: CEL condition on `object` under which the step fails immediately.
                           maxLength: 4096
                           minLength: 1
                           nullable: true
                           type: string
                         objectRef:
-                          description: Object on which the conditions are evaluated.
                           properties:
                             apiVersion:
-                              description: API version of the object, such as `apps/v1`.
                               maxLength: 317
                               minLength: 1
                               type: string
                             kind:
-                              description: Kind of the object, such as `StatefulSet`.
                               maxLength: 63
                               minLength: 1
                               type: string
                             name:
-                              description: Name of the object.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             namespace:
-                              description: Namespace of the object. Defaults to the namespace of the run or injection.
                               maxLength: 1024
                               nullable: true
                               type: string
@@ -8782,7 +8546,6 @@ spec:
                           - name
                           type: object
                         resource:
-                          description: 'Deprecated: use objectRef.'
                           properties:
                             apiVersion:
                               maxLength: 317
@@ -8806,23 +8569,19 @@ spec:
                           - name
                           type: object
                         successCondition:
-                          description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                           maxLength: 4096
                           minLength: 1
                           type: string
                         target:
-                          description: 'Deprecated: use cluster.'
                           maxLength: 40
                           nullable: true
                           type: string
                         until:
-                          description: 'Deprecated: use successCondition.'
                           maxLength: 4096
                           minLength: 1
                           type: string
                       type: object
                     when:
-                      description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
                       maxLength: 4096
                       minLength: 1
                       nullable: true

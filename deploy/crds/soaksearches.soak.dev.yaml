@@ -488,6 +488,10 @@ spec:
                       - Skipped
                       nullable: true
                       type: string
+                    skipReason:
+                      description: Machine-readable reason why the run was skipped, in CamelCase.
+                      nullable: true
+                      type: string
                     values:
                       additionalProperties:
                         format: double
