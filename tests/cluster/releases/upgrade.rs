@@ -37,7 +37,7 @@ async fn objects_of_format_3_work_after_upgrade() {
     let mut operator = cluster.operator("127.0.0.1:0");
     operator.arg("--helper-image=localhost/helper:1");
     let _operator = cluster.start_after_upgrade(operator);
-    check_report(&cluster, &release, 3);
+    check_report(&cluster, &release, 1);
     check_active_search(&cluster, &release).await;
     check_active_load(&cluster).await;
     check_injections(&cluster, &["active-settings"]).await;

@@ -1,17 +1,19 @@
 //! Sentences of the reference about the permissions of a kind of step or fault.
 
+use std::collections::BTreeSet;
+
 use soak_api::spec::{fault::FaultType, step::StepType};
 use soak_plan::permissions::{Necessity, On, Resource, Rule, When, kinds};
 
-pub fn of_step(kind: StepType) -> String {
+pub fn for_step(kind: StepType) -> String {
     let fault = if kind == StepType::Inject { " Also the permissions for the fault." } else { "" };
-    describe(kinds::of_step(kind), None, "object") + fault
+    describe(kinds::for_step(kind), None, "object") + fault
 }
 
-pub fn of_fault(kind: FaultType) -> String {
+pub fn for_fault(kind: FaultType) -> String {
     let is_target = |resource: &Resource| kind.target_kind().is_some_and(|(_, name)| name == resource.kind);
     let resource = [Resource::POD, Resource::NODE].into_iter().find(is_target);
-    describe(kinds::of_fault(kind), resource, if kind == FaultType::Resource { "object" } else { "targets" })
+    describe(kinds::for_fault(kind), resource, if kind == FaultType::Resource { "object" } else { "targets" })
 }
 
 /// Returns one sentence for each condition, starting with the rules that always apply. `resource` is that of the subject, if it is fixed.
@@ -20,7 +22,9 @@ fn describe(rules: &[Rule], resource: Option<Resource>, subject: &str) -> String
     rules.sort_by_key(|rule| rule.when != When::Always);
     let objects = |rule: &Rule| objects(rule, resource, subject);
     let clause = |rules: &[Rule]| {
-        let verbs: Vec<&str> = rules.iter().flat_map(|rule| rule.verbs).copied().collect();
+        let (mut verbs, mut seen) =
+            (rules.iter().flat_map(|rule| rule.verbs).copied().collect::<Vec<_>>(), BTreeSet::new());
+        verbs.retain(|verb| seen.insert(*verb));
         format!("{} on {}", list(&verbs), objects(&rules[0]))
     };
     let sentence = |rules: &[Rule]| {

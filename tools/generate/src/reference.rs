@@ -65,9 +65,9 @@ fn kinds(crds: &[Value]) -> Page {
         let description = fields[kind]["description"].as_str().unwrap_or_default();
         [format!("[`{kind}`]({link}{})", kind.to_lowercase()), description.to_owned(), permissions]
     };
-    let step_row = |kind: &StepType| row(kind.into(), step, "soakrun.md#specphasessteps", permissions::of_step(*kind));
+    let step_row = |kind: &StepType| row(kind.into(), step, "soakrun.md#specphasessteps", permissions::for_step(*kind));
     let fault_row = |kind: &FaultType| {
-        row(kind.into(), spec("FailureInjection"), "failureinjection.md#spec", permissions::of_fault(*kind))
+        row(kind.into(), spec("FailureInjection"), "failureinjection.md#spec", permissions::for_fault(*kind))
     };
     let introduction = "A step or fault acts with the permissions of the service account in `serviceAccountName`. If it acts on another \
         cluster, the user of the kubeconfig needs the permissions. `list` and `watch` must apply to all objects of the kind in the namespace.";

@@ -36,7 +36,7 @@ fn add_fault(collector: &mut Collector<'_>, parent: &Value, target: &Value) {
         None if kind == FaultType::Resource => Objects::in_manifest(&fault["manifest"]),
         None => Objects::referenced(target),
     };
-    for rule in [&READ_ZONES].into_iter().chain(kinds::of_fault(kind)) {
+    for rule in [&READ_ZONES].into_iter().chain(kinds::for_fault(kind)) {
         if applies(rule.when, fault, target) {
             rule.require(collector, &subject);
         }
@@ -48,7 +48,7 @@ fn add_fault(collector: &mut Collector<'_>, parent: &Value, target: &Value) {
 pub fn for_check(check: Check, fault: &Fault, kind: &str, object: &Permission) -> Vec<Permission> {
     let fields = each_fault!(fault, it => json!(it));
     let target = json!({"kind": kind, "name": object.name});
-    let rules = kinds::of_fault(fault.type_()).iter();
+    let rules = kinds::for_fault(fault.type_()).iter();
     let asked = rules.filter(|rule| rule.check == Some(check) && applies(rule.when, &fields, &target));
     asked.flat_map(|rule| rule.permissions(object)).collect()
 }

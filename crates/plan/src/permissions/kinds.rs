@@ -27,7 +27,7 @@ pub const EXEC: Rule = rule(CREATE, On::Targets).subresource("exec");
 pub(super) const READ_ZONES: Rule = rule(GET, On::Other(Resource::NODE)).when(When::GroupsByZone).at_most(Expected);
 
 /// Returns the rules for a kind of step. The fault of an `inject` step has its own.
-pub const fn of_step(kind: StepType) -> &'static [Rule] {
+pub const fn for_step(kind: StepType) -> &'static [Rule] {
     const RUN_PODS: Rule = rule(&["create", "get", "patch", "delete"], PODS);
     const READ_LOGS: Rule = rule(GET, PODS).subresource("log");
     const WAIT: Rule = rule(WATCH, On::Kind).when(When::Waits);
@@ -61,7 +61,7 @@ pub const fn of_step(kind: StepType) -> &'static [Rule] {
 }
 
 /// Returns the rules for a kind of fault.
-pub const fn of_fault(kind: FaultType) -> &'static [Rule] {
+pub const fn for_fault(kind: FaultType) -> &'static [Rule] {
     const FIND: Rule = rule(LIST, On::Kind).when(When::Selects);
     const READ: Rule = rule(GET, On::Targets);
     const CHANGE: Rule = rule(PATCH, On::Targets);

@@ -43,7 +43,7 @@ fn starts_in_each_cycle(step: &StepPlan) -> bool {
 
 fn add_action(collector: &mut Collector<'_>, action: &Action) {
     let subject = subject(action);
-    for rule in kinds::of_step(action.type_()) {
+    for rule in kinds::for_step(action.type_()) {
         let applies = match (rule.when, action) {
             (When::Always, _) => true,
             (When::OnOtherCluster, _) => !collector.cluster.is_empty(),

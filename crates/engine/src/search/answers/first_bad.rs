@@ -7,7 +7,7 @@ use soak_api::{
     status::search::Answer,
 };
 
-/// What the runs say about the versions, which are indexes in `values`.
+/// Evidence of the runs about the versions, which are indexes in `values`.
 struct Belief<'a> {
     results: &'a Results<'a>,
     /// Cycles of each version.
