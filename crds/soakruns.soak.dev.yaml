@@ -2468,7 +2468,7 @@ spec:
                               type: object
                           type: object
                         connectionLifetime:
-                          description: Time after which a connection is replaced, so that new pods of a Service get requests. Defaults to 30s.
+                          description: Maximum age of a connection. Defaults to 30s. The workers also replace 30 connections per second, so that all pods of a Service get requests. A longer time than the default turns that off.
                           maxLength: 32
                           nullable: true
                           type: string
@@ -2941,6 +2941,9 @@ spec:
                               - name
                               type: object
                           type: object
+                        shareShape:
+                          description: Whether the workers divide the users of a `LoadTestShape`, and a step ends with the shape. Otherwise, each worker starts all of them.
+                          type: boolean
                         spawnRate:
                           description: Number of users that start per second. Defaults to `users`.
                           maximum: 1000000.0
@@ -4567,7 +4570,7 @@ spec:
                             nullable: true
                             properties:
                               duration:
-                                description: Time for which the load is sent. Required, unless the step runs in the background, has `stages`, or ends with its k6 script.
+                                description: Time for which the load is sent. Required, unless the step runs in the background, has `stages`, or ends with its k6 script or its shared shape.
                                 maxLength: 32
                                 nullable: true
                                 type: string
@@ -4641,7 +4644,7 @@ spec:
                                         type: object
                                     type: object
                                   connectionLifetime:
-                                    description: Time after which a connection is replaced, so that new pods of a Service get requests. Defaults to 30s.
+                                    description: Maximum age of a connection. Defaults to 30s. The workers also replace 30 connections per second, so that all pods of a Service get requests. A longer time than the default turns that off.
                                     maxLength: 32
                                     nullable: true
                                     type: string
@@ -5112,6 +5115,9 @@ spec:
                                         - name
                                         type: object
                                     type: object
+                                  shareShape:
+                                    description: Whether the workers divide the users of a `LoadTestShape`, and a step ends with the shape. Otherwise, each worker starts all of them.
+                                    type: boolean
                                   spawnRate:
                                     description: Number of users that start per second. Defaults to `users`.
                                     maximum: 1000000.0

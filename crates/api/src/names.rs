@@ -118,6 +118,8 @@ pub mod event {
         pub const PERMISSION_MISSING: &str = "PermissionMissing";
         /// A worker of a load has ended early, and is replaced. The message has the cause.
         pub const WORKER_LOST: &str = "WorkerLost";
+        /// The script of a load has a problem that doesn't fail the run. The message has the cure.
+        pub const SCRIPT_WARNING: &str = "ScriptWarning";
         /// A cycle of a run succeeded.
         pub const CYCLE_SUCCEEDED: &str = "CycleSucceeded";
         /// A cycle of a run failed. The message has the reason.

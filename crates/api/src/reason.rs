@@ -306,7 +306,7 @@ reasons! {
     StopTimeout = "StopTimeout", "Let the program [handle SIGTERM](step-behavior.md#background-steps)";
     /// The operator crashed before it could start a step attempt. The next attempt follows.
     AttemptLost = "AttemptLost";
-    /// A load can't start, its first requests have failed, or it has reached its `stopAtFailureRate`. The message has the cause.
+    /// A load can't start, its first requests or its script have failed, or it has reached `stopAtFailureRate` or `abortOnFail`. The message has the cause.
     LoadFailed = "LoadFailed";
     /// The run has too many tracked objects.
     TooManyObjects = "TooManyObjects", "Set `deleteAfter: Phase` or `Cycle`";

@@ -4,9 +4,13 @@ use std::{collections::BTreeMap, env, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
+/// Default of [`Http::connection_lifetime`].
+pub const DEFAULT_CONNECTION_LIFETIME: Duration = Duration::from_secs(30);
+
 /// Configuration of a worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "the settings are independent")]
 pub struct Config {
     /// Index of this worker, starting at 0.
     pub worker: u32,
@@ -18,8 +22,17 @@ pub struct Config {
     pub duration: Option<Duration>,
     /// Whether a script starts again when it ends.
     pub repeats: bool,
-    /// Whether the load has worked before. A script that fails then starts again, because the cause can be a fault.
-    pub has_worked: bool,
+    /// Whether a check or an expression reads the results of the load.
+    #[serde(default)]
+    pub is_judged: bool,
+    /// Whether the operator can replace this worker with one that has another user.
+    #[serde(default)]
+    pub can_change_user: bool,
+    /// Whether the pod has a second container, through which the requests may go.
+    #[serde(default)]
+    pub waits_for_proxy: bool,
+    /// Directory into which the worker of a script can write.
+    pub directory: Option<PathBuf>,
     /// Request names that must not count as `other`, because checks read them.
     pub names: Vec<String>,
     /// File with the time at which the worker stops, in seconds since 1970. The operator keeps moving this time.
@@ -28,6 +41,24 @@ pub struct Config {
 }
 
 impl Config {
+    /// Returns the configuration of the only worker of a load.
+    pub const fn new(generator: Generator, duration: Option<Duration>) -> Self {
+        Self {
+            worker: 0,
+            workers: 1,
+            origin: None,
+            duration,
+            repeats: false,
+            is_judged: false,
+            can_change_user: false,
+            waits_for_proxy: false,
+            directory: None,
+            names: Vec::new(),
+            deadline_file: None,
+            generator,
+        }
+    }
+
     /// Returns this worker's part of a total. The parts of all workers add up to the total.
     pub const fn part_of(&self, total: u32) -> u32 {
         total.saturating_add(self.workers - 1 - self.worker) / self.workers
@@ -41,6 +72,15 @@ pub enum Generator {
     Http(Box<Http>),
     K6(K6),
     Locust(Locust),
+}
+
+impl Generator {
+    pub(crate) const fn script(&self) -> Option<&Script> {
+        match self {
+            Self::Http(_) => None,
+            Self::K6(K6 { script, .. }) | Self::Locust(Locust { script, .. }) => Some(script),
+        }
+    }
 }
 
 /// String that can be secret.
@@ -81,7 +121,26 @@ pub struct Http {
     pub timeout: Duration,
     /// Maximum number of concurrent requests to one server.
     pub max_in_flight: u32,
+    /// Maximum age of a connection. Unless it exceeds the default, connections are also replaced to reach all pods.
     pub connection_lifetime: Duration,
+}
+
+impl Http {
+    /// Returns the defaults of a load that sends one GET.
+    pub fn get(url: String, rate: u32) -> Self {
+        Self {
+            rate,
+            stages: Vec::new(),
+            requests: vec![Request { name: "home".into(), weight: 1, method: "GET".into(), url, ..Request::default() }],
+            variables: BTreeMap::new(),
+            auth: None,
+            tls: Tls::default(),
+            is_http2: false,
+            timeout: Duration::from_secs(10),
+            max_in_flight: 1_000,
+            connection_lifetime: DEFAULT_CONNECTION_LIFETIME,
+        }
+    }
 }
 
 /// Request of the built-in generator.
@@ -163,6 +222,7 @@ pub struct Locust {
     /// Number of users that all workers together start per second.
     pub spawn_rate: u32,
     pub host: Option<String>,
-    /// Directory into which the worker can write.
-    pub directory: PathBuf,
+    /// Whether the workers divide the users of a `LoadTestShape`.
+    #[serde(default)]
+    pub shares_shape: bool,
 }

@@ -19,10 +19,11 @@ use tokio::runtime::{Builder, LocalOptions};
 
 use config::{Config, Generator};
 use recorder::Recorder;
+use script::environment;
 use soak_analysis::load::{End, Tick};
 use stop::Stop;
 
-pub use http::check_request;
+pub use http::{RequestError, check_request};
 
 /// Runs a worker with the configuration in a file. The exit code is 0 unless the load can't be sent.
 pub fn main(config: &Path) -> ExitCode {
@@ -53,7 +54,13 @@ pub fn run(config: &Config, report: impl Fn(&Tick) + 'static) -> End {
         let recorder = Recorder::new(&config.names, report);
         let generate = async {
             let stop = Stop::new(config)?;
-            script::check_exists(&config.generator)?;
+            if let Some(script) = config.generator.script() {
+                if let Some(owner) = environment::find_owner(script).filter(|_| config.can_change_user) {
+                    recorder.update(|tick| tick.needs_user = Some(owner));
+                    return Ok(End::Stopped);
+                }
+                environment::prepare(script, config.directory.as_deref())?;
+            }
             match &config.generator {
                 Generator::Http(http) => http::run(config, http, &recorder, stop).await,
                 Generator::K6(k6) => {

@@ -2,13 +2,13 @@
 
 use std::{
     cell::RefCell,
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     convert::Infallible,
     rc::Rc,
     time::{Duration, Instant, SystemTime},
 };
 
-use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick, TimeSpan};
+use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick, TimeSpan, Warning};
 
 /// Reason why a request has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +57,6 @@ impl Recorder {
     /// Records that the generator sends requests. The first call starts the ticks.
     pub fn start(&self) {
         let state = &mut *self.0.state.borrow_mut();
-        state.tick.is_down = false;
         if state.started_at.is_none() {
             (state.started_at, state.tick.from) = (Some(Instant::now()), self.now());
         }
@@ -71,6 +70,20 @@ impl Recorder {
     /// Changes the current tick.
     pub fn update(&self, change: impl FnOnce(&mut Tick)) {
         change(&mut self.0.state.borrow_mut().tick);
+    }
+
+    pub fn warn(&self, warning: Warning) {
+        self.0.state.borrow_mut().tick.warnings.insert(warning);
+    }
+
+    /// Returns whether any request of this worker has failed.
+    pub fn has_failures(&self) -> bool {
+        self.0.state.borrow().tick.totals.failures > 0
+    }
+
+    /// Marks a successful request that was just recorded as a redirect.
+    pub fn mark_redirect(&self, name: &str) {
+        self.0.state.borrow_mut().tick.requests.get_mut(name).into_iter().for_each(|tally| tally.redirects += 1);
     }
 
     /// Records a request that has ended.
@@ -122,20 +135,10 @@ impl Recorder {
         let tick = &mut self.0.state.borrow_mut().tick;
         (tick.number, tick.until) = (tick.number + 1, self.now());
         (self.0.report)(tick);
-        let without_samples = |(metric, threshold): (String, Threshold)| {
-            (
-                metric,
-                Threshold {
-                    conditions: threshold.conditions,
-                    is_counter: threshold.is_counter,
-                    ..Threshold::default()
-                },
-            )
-        };
-        let thresholds: BTreeMap<_, _> =
-            std::mem::take(&mut tick.thresholds).into_iter().map(without_samples).collect();
-        let Tick { number, until, totals, is_down, .. } = *tick;
-        *tick = Tick { number, from: until, totals, is_down, thresholds, ..Tick::default() };
+        let mut thresholds = std::mem::take(&mut tick.thresholds);
+        thresholds.values_mut().for_each(Threshold::clear);
+        let Tick { number, until, totals, .. } = *tick;
+        *tick = Tick { number, from: until, totals, thresholds, ..Tick::default() };
     }
 }
 

@@ -50,6 +50,7 @@ loads:
       host: http://shop
       users: 100
       spawnRate: 10
+      shareShape: true                           # if the script has a LoadTestShape
       script: |                                  # or path: for a file in the image
         from locust import HttpUser, between, task
 

@@ -4,6 +4,8 @@
 //! operator knows only the values of Secrets that the service account of the run can read. A pod can also mount other
 //! Secrets, and their values are not redacted.
 
+mod encodings;
+
 use std::{
     collections::HashMap,
     io::{self, Read, Write},
@@ -108,15 +110,15 @@ impl Redactors {
     }
 }
 
-/// Returns an upper bound of the memory of a redactor: a value, its lines and two encodings.
+/// Returns an upper bound of the memory of a redactor: a value, its lines and its encodings.
 fn estimate_memory(values: &[ByteString]) -> usize {
-    let bytes: usize = values.iter().map(|value| value.0.len()).sum();
-    let lines = values.iter().map(|value| 4 + memchr::memchr_iter(b'\n', &value.0).count()).sum::<usize>();
-    5 * bytes + 64 * lines.min(MAX_VALUES)
+    let bytes: usize = values.iter().map(|value| 5 * value.0.len() + encodings::max_bytes(value.0.len())).sum();
+    let lines = values.iter().map(|value| 12 + memchr::memchr_iter(b'\n', &value.0).count()).sum::<usize>();
+    bytes + 64 * lines.min(MAX_VALUES)
 }
 
 impl Redactor {
-    /// Creates a redactor for these values and their base64 encodings.
+    /// Creates a redactor for these values and their encodings.
     #[cfg(test)]
     pub(crate) fn new(values: impl IntoIterator<Item = ByteString>) -> Self {
         Self::with_memory(values, true, CacheMemory::default())
@@ -135,6 +137,9 @@ impl Redactor {
             let lines = || single.lines().map(str::trim).chain([text.trim(), &encoded, &stem]).filter(is_long);
             all.reserve_exact(lines().count());
             all.extend(lines().map(str::to_owned));
+            if is_long(&single.trim()) {
+                all.extend(encodings::of(single.trim()));
+            }
         }
         // A long value can contain a shorter one.
         all.sort_unstable_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
@@ -163,6 +168,21 @@ impl Redactor {
         match self.copy_redacted(text.as_bytes(), &mut clean) {
             Ok(_) => limits::text(clean),
             Err(_) => REDACTED.to_owned(),
+        }
+    }
+
+    /// Replaces the values in a string that can have been cut at `limit` bytes, including a value that the cut has left incomplete.
+    pub fn redact_cut(&self, mut text: String, limit: usize) -> String {
+        let starts_value = |start: &usize| self.0.strings.iter().any(|value| value.starts_with(&text[*start..]));
+        let is_cut = text.len() + char::MAX.len_utf8() > limit;
+        let starts =
+            (0..=text.len().saturating_sub(MIN_LENGTH)).filter(|start| is_cut && text.is_char_boundary(*start));
+        match starts.into_iter().find(starts_value) {
+            Some(start) => {
+                text.truncate(start);
+                self.redact(text) + REDACTED
+            }
+            None => self.redact(text),
         }
     }
 
@@ -409,7 +429,7 @@ mod tests {
         let redactor = Redactor::new(values);
         assert_eq!(redactor.redact("a canary-longer canary no".into()), "a [redacted] [redacted] no");
         assert_eq!(redactor.redact("x Y2FuYXJ5 y".into()), "x [redacted] y");
-        assert_eq!(redactor.redact("Y2FuYXJ5LWxvbmdlciBhbmQgbW9yZQ==".into()), "[redacted]ciBhbmQgbW9yZQ==");
+        assert_eq!(redactor.redact("Y2FuYXJ5LWxvbmdlciBhbmQgbW9yZQ==".into()), "[redacted]iBhbmQgbW9yZQ==");
         let mut binary = Vec::new();
         redactor.copy_redacted(&b"\xff\0canarycanary-longer\0Y2FuYXJ5canar"[..], &mut binary).unwrap();
         assert_eq!(binary, b"\xff\0[redacted]\0[redacted]canar");
@@ -419,6 +439,21 @@ mod tests {
             unreachable!("the step has finished")
         };
         assert!(!format!("{end:?}").contains("canary"), "{end:?}");
+    }
+
+    #[test]
+    fn value_is_redacted_in_headers_urls_json_and_at_cut() {
+        use base64::{Engine, engine::general_purpose::STANDARD};
+        let redactor = Redactor::new([ByteString(br#"p@ss "word"/1"#.to_vec())]);
+        for user in ["a", "ab", "abc"] {
+            let clean = redactor.redact(STANDARD.encode(format!(r#"{user}:p@ss "word"/1"#)));
+            assert!(clean.contains(REDACTED) && clean.len() <= REDACTED.len() + 10, "{clean}");
+        }
+        for text in ["p%40ss%20%22word%22%2F1", "p%40ss+%22word%22%2F1", "p@ss%20%22word%22/1", r#"p@ss \"word\"/1"#] {
+            assert_eq!(redactor.redact(format!("/a/{text}")), "/a/[redacted]", "{text}");
+        }
+        assert_eq!(redactor.redact_cut("/a/p%40ss%20%2".into(), 14), "/a/[redacted]");
+        assert_eq!(redactor.redact_cut("/a/p%40ss%20%2".into(), 100), "/a/p%40ss%20%2");
     }
 
     #[test]

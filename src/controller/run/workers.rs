@@ -109,8 +109,8 @@ async fn follow(ctx: Arc<RunContext>, plan: Arc<Plan>, run: Arc<SoakRun>, number
     // A pod that has reported before is never created again, because its ticks would start with the same numbers.
     if worker.last_tick == 0 && worker.stop_requested_at.is_none() {
         let origin = load.activation.as_ref().and_then(|activation| activation.origin);
-        let assignment =
-            Assignment { run_attempt: status.attempt, number, index, origin, has_worked: load.has_worked, names };
+        let (is_judged, user) = (plan.judges(&load.name), load.user);
+        let assignment = Assignment { run_attempt: status.attempt, number, index, origin, is_judged, user, names };
         let scope = soak_plan::scope(&plan, &run, status);
         match worker_manifest(&supervisor.run, step, &scope, &ctx.step_settings, &assignment) {
             Ok(manifest) if supervisor.create(&manifest).await => {}
@@ -129,15 +129,20 @@ fn redact(tick: &mut Tick, redactor: &Redactor, known: &[String]) {
     if let Some(End::Failed(message)) = tick.end.as_mut().filter(|_| !redactor.can_publish_logs()) {
         *message = format!("the worker failed; {}", redaction::LOG_WITHHELD);
     }
+    // The text of an exception comes from the log of the script.
+    tick.exception.take_if(|_| !redactor.can_publish_logs());
     if redactor.is_empty() {
         return;
     }
     let failure = if let Some(End::Failed(message)) = &mut tick.end { Some(message) } else { None };
-    for message in tick.error.iter_mut().chain(failure) {
-        *message = redactor.redact(std::mem::take(message));
+    for message in tick.error.iter_mut().chain(&mut tick.exception).chain(failure) {
+        *message = redactor.redact_cut(std::mem::take(message), Tick::MAX_MESSAGE_BYTES);
     }
     for (name, tally) in std::mem::take(&mut tick.requests) {
-        let name = if known.contains(&name) { name } else { redactor.redact(name) };
+        let name = if known.contains(&name) { name } else { redactor.redact_cut(name, Tick::MAX_NAME_BYTES) };
         tick.requests.entry(name).or_default().merge(&tally);
+    }
+    for (metric, threshold) in std::mem::take(&mut tick.thresholds) {
+        tick.thresholds.entry(redactor.redact(metric)).or_default().merge(&threshold);
     }
 }

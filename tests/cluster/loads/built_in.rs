@@ -143,3 +143,62 @@ async fn record_and_report_show_what_fault_did_to_requests() {
     );
     web.namespace.delete().await;
 }
+
+#[tokio::test]
+async fn one_broken_pod_of_three_fails_third_of_requests() {
+    let web = Web::start("listen 8081 http2;", json!({})).await;
+    let broken = super::config("listen 8081 http2; return 503;");
+    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "broken"}, "stringData": {"nginx.conf": broken}});
+    web.namespace.apply(secret).await;
+    for (name, secret) in [("second", "web"), ("third", "broken")] {
+        web.add_pod(name, secret).await;
+    }
+    let ports = json!([{"name": "http1", "port": 8080}, {"name": "http2", "port": 8081}]);
+    for (name, address) in [("all", ""), ("headless", "None")] {
+        let spec = json!({"selector": {"app": "web"}, "ports": ports, "clusterIP": address});
+        web.namespace
+            .apply(json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec}))
+            .await;
+    }
+    let _operator = web.operator();
+    let targets =
+        [("http1", "all:8080", "HTTP1"), ("http2", "all:8081", "HTTP2"), ("headless", "headless:8080", "HTTP1")];
+    for (name, server, protocol) in targets {
+        let http = json!({"protocol": protocol, "requests": [{"name": "home", "url": format!("http://{server}/")}]});
+        web.namespace.create_run(name, with_step(&json!({"rate": 100, "duration": "45s", "http": http}))).await;
+    }
+    for (name, ..) in targets {
+        let (_, load) = web.finished(name, RunPhase::Succeeded).await;
+        let share = load.total.figures.failure_rate().unwrap();
+        println!("{name}: {share}");
+        assert!((0.25..=0.42).contains(&share), "{name}: {share}");
+    }
+    web.namespace.delete().await;
+}
+
+#[tokio::test]
+async fn fault_without_requests_has_no_failed_requests() {
+    let web = Web::start("", json!({})).await;
+    let rules = json!([
+        {"apiGroups": [""], "resources": ["services"], "verbs": ["get", "list", "watch", "patch"]},
+        {"apiGroups": ["soak.dev"], "resources": ["failureinjections"], "verbs": ["*"]},
+    ]);
+    web.namespace.allow("faults", rules).await;
+    let _operator = web.operator();
+    let (http, stages) =
+        (json!({"requests": [{"name": "home", "url": "http://web/"}]}), json!([{"rate": 0, "duration": "1s"}]));
+    let fault = json!({
+        "target": {"apiVersion": "v1", "kind": "Service", "name": "web"}, "duration": "2s",
+        "patch": {"patch": {"spec": {"selector": {"app": "none"}}}},
+    });
+    let steps =
+        json!([{"name": "wait", "sleep": {"duration": "8s"}}, {"name": "unplug", "inject": {"template": fault}}]);
+    let spec = json!({
+        "loads": [{"name": "web", "rate": 20, "stages": stages, "http": http}], "phases": [{"name": "outage", "steps": steps}],
+        "criteria": {"checks": [{"name": "lost", "metric": "steps.unplug.outputs.failedRequests", "statistic": "Max", "max": 0}]},
+    });
+    web.namespace.create_run("idle", spec).await;
+    let run = web.namespace.wait_until_finished("idle").await;
+    assert!(message(&run).starts_with("check lost is inconclusive"), "{}", message(&run));
+    web.namespace.delete().await;
+}

@@ -39,6 +39,25 @@ impl Web {
         let namespace = Namespace::create("loads").await;
         let labels = json!({"pod-security.kubernetes.io/enforce": "restricted", "soak.dev/injection": "allowed"});
         files["nginx.conf"] = config(server).into();
+        let ports = json!([{"name": "http", "port": 80, "targetPort": 8080}, {"name": "https", "port": 443, "targetPort": 8443}]);
+        let metadata = json!({"name": "web", "labels": {"app": "web"}});
+        for mut object in [
+            json!({"kind": "Namespace", "metadata": {"name": namespace.name, "labels": labels}}),
+            json!({"kind": "Secret", "metadata": metadata, "stringData": files}),
+            json!({"kind": "Service", "metadata": metadata, "spec": {"selector": {"app": "web"}, "ports": ports}}),
+            json!({"kind": "ResourceQuota", "metadata": metadata, "spec": {"hard": {"limits.memory": "16Gi"}}}),
+        ] {
+            object["apiVersion"] = "v1".into();
+            namespace.apply(object).await;
+        }
+        let web = Self { namespace };
+        web.add_pod("web", "web").await;
+        web.wait_for_service().await;
+        web
+    }
+
+    /// Starts a pod of the Service with the configuration in a Secret, and waits until it is ready.
+    async fn add_pod(&self, name: &str, secret: &str) {
         let container = json!({
             "name": "nginx", "image": "localhost/nginx:1", "command": ["nginx", "-e", "stderr", "-c", "/config/nginx.conf"],
             "volumeMounts": [{"name": "config", "mountPath": "/config"}],
@@ -46,30 +65,17 @@ impl Web {
             "resources": {"requests": {"cpu": "10m"}, "limits": {"memory": "64Mi"}},
             "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}},
         });
-        let ports = json!([{"name": "http", "port": 80, "targetPort": 8080}, {"name": "https", "port": 443, "targetPort": 8443}]);
-        let pod = json!({
-            "serviceAccountName": "soak", "containers": [container], "volumes": [{"name": "config", "secret": {"secretName": "web"}}],
+        let spec = json!({
+            "serviceAccountName": "soak", "containers": [container], "volumes": [{"name": "config", "secret": {"secretName": secret}}],
             "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
         });
-        let metadata = json!({"name": "web", "labels": {"app": "web"}});
-        for mut object in [
-            json!({"kind": "Namespace", "metadata": {"name": namespace.name, "labels": labels}}),
-            json!({"kind": "Secret", "metadata": metadata, "stringData": files}),
-            json!({"kind": "Service", "metadata": metadata, "spec": {"selector": {"app": "web"}, "ports": ports}}),
-            json!({"kind": "Pod", "metadata": metadata, "spec": pod}),
-            json!({"kind": "ResourceQuota", "metadata": metadata, "spec": {"hard": {"limits.memory": "16Gi"}}}),
-        ] {
-            object["apiVersion"] = "v1".into();
-            namespace.apply(object).await;
-        }
+        let metadata = json!({"name": name, "labels": {"app": "web"}});
+        self.namespace.apply(json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})).await;
         let is_ready = || async {
-            let conditions = namespace.pods().get("web").await.ok()?.status?.conditions?;
+            let conditions = self.namespace.pods().get(name).await.ok()?.status?.conditions?;
             conditions.iter().any(|it| it.type_ == "Ready" && it.status == "True").then_some(())
         };
         wait_for("nginx", is_ready).await;
-        let web = Self { namespace };
-        web.wait_for_service().await;
-        web
     }
 
     /// Waits until kube-proxy forwards connections, so that no request fails before it reaches nginx.

@@ -72,6 +72,8 @@ async fn locust_counts_each_request_and_merges_percentiles() {
     let locust = json!({"image": "localhost/locust:1", "script": LOCUST, "users": 2, "host": "http://web"});
     let mut spec = until_aborted(&json!({"name": "web", "workers": 2, "locust": locust}));
     spec["cycles"] = 2.into();
+    spec["criteria"] =
+        json!({"checks": [{"name": "errors", "metric": "loads.web", "statistic": "FailureRate", "max": "50%"}]});
     web.namespace.create_run("locust", spec).await;
 
     let (_, load) = web.finished("locust", RunPhase::Succeeded).await;
@@ -80,6 +82,48 @@ async fn locust_counts_each_request_and_merges_percentiles() {
     assert!(home.requests > 0 && home.failures == 0 && query.requests == 1000, "{load:?}");
     for (measured, exact) in [(query.p50_seconds, 0.5), (query.p95_seconds, 0.95), (query.p99_seconds, 0.99)] {
         assert!((measured.unwrap() / exact - 1.0).abs() < 0.01, "{measured:?} instead of {exact}");
+    }
+    web.namespace.delete().await;
+}
+
+#[tokio::test]
+async fn script_runs_as_owner_of_its_files_and_can_write_next_to_them() {
+    let web = Web::start("", json!({})).await;
+    let _operator = web.operator();
+    let script = format!("open('result.txt', 'w').write(open('locustfile.py').read())\n{LOCUST}");
+    let metadata = json!({"name": "locust"});
+    web.namespace
+        .apply(
+            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"locustfile.py": script}}),
+        )
+        .await;
+    let mut load = json!({
+        "duration": "2s", "template": {"spec": {"securityContext": {"fsGroup": 2000}}},
+        "locust": {
+            "image": "localhost/locust:1", "users": 1, "host": "http://web", "args": ["--exit-code-on-error=0"],
+            "scriptFrom": {"configMapKeyRef": {"name": "locust", "key": "locustfile.py"}},
+        },
+    });
+    web.namespace.create_run("config-map", with_step(&load)).await;
+    // As in Locust's own image, the script is in a home directory that only its user can read.
+    load["locust"]["scriptFrom"] = json!(null);
+    let mounts = json!([{"name": "home", "mountPath": "/home"}]);
+    let create =
+        "import os, sys; os.mkdir('/home/user', 0o700); open('/home/user/locustfile.py', 'w').write(sys.argv[1])";
+    load["locust"]["path"] = "/home/user/locustfile.py".into();
+    load["template"] = json!({"spec": {
+        "volumes": [{"name": "home", "emptyDir": {}}], "containers": [{"volumeMounts": mounts}],
+        "initContainers": [{
+            "name": "home", "image": "localhost/locust:1", "command": ["python3", "-c", create, LOCUST], "volumeMounts": mounts,
+            "securityContext": {"runAsUser": 1000, "allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}},
+            "resources": {"limits": {"memory": "64Mi"}},
+        }],
+    }});
+    web.namespace.create_run("home", with_step(&load)).await;
+
+    for name in ["config-map", "home"] {
+        let (_, load) = web.finished(name, RunPhase::Succeeded).await;
+        assert!(load.by_name["home"].figures.requests > 0 && load.lost_workers == 0, "{load:?}");
     }
     web.namespace.delete().await;
 }

@@ -5,17 +5,22 @@
 
 #![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
 
+mod condition;
 mod histogram;
 mod tally;
 mod threshold;
 mod tick;
 mod timeline;
+mod values;
+mod warning;
 
 pub use histogram::Histogram;
-pub use tally::{MAX_NAMES, OTHER, Tally, cause};
+pub use tally::{MAX_NAMES, OTHER, SCRIPT, Tally, cause};
 pub use threshold::{Judgment, MAX_THRESHOLDS, Threshold};
 pub use tick::{End, Tick, TimeSpan, Totals};
 pub use timeline::{Point, Timeline};
+pub use values::Values;
+pub use warning::Warning;
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()

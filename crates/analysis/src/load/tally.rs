@@ -10,6 +10,8 @@ use super::{Histogram, is_default};
 pub const MAX_NAMES: usize = 32;
 /// Name under which requests count if there are too many names.
 pub const OTHER: &str = "other";
+/// Name under which exceptions of a script count as failed requests.
+pub const SCRIPT: &str = "script";
 /// Maximum number of causes in a tally. Further ones count as [`cause::OTHER`].
 const MAX_CAUSES: usize = 12;
 
@@ -29,6 +31,38 @@ pub mod cause {
     pub fn status(code: u16) -> String {
         format!("HTTP{code}")
     }
+
+    /// Names of the status codes of gRPC.
+    const GRPC_CODES: [&str; 17] = [
+        "OK",
+        "Canceled",
+        "Unknown",
+        "InvalidArgument",
+        "DeadlineExceeded",
+        "NotFound",
+        "AlreadyExists",
+        "PermissionDenied",
+        "ResourceExhausted",
+        "FailedPrecondition",
+        "Aborted",
+        "OutOfRange",
+        "Unimplemented",
+        "Internal",
+        "Unavailable",
+        "DataLoss",
+        "Unauthenticated",
+    ];
+
+    /// Returns the cause for a status code of gRPC.
+    pub fn grpc(code: u16) -> String {
+        format!("GRPC{code}")
+    }
+
+    /// Returns a cause with the name of its code, such as `GRPC14 Unavailable`.
+    pub fn describe(cause: &str) -> String {
+        let name = (0..).zip(GRPC_CODES).find(|(code, _)| grpc(*code) == cause);
+        name.map_or_else(|| cause.to_owned(), |(_, name)| format!("{cause} {name}"))
+    }
 }
 
 /// Requests that have ended.
@@ -39,6 +73,9 @@ pub struct Tally {
     pub requests: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub failures: u64,
+    /// Number of successful requests of the built-in generator that got a redirect, and have no `expectedStatus`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub redirects: u64,
     /// Number of failed requests by cause.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub causes: BTreeMap<String, u64>,
@@ -64,6 +101,7 @@ impl Tally {
     pub fn merge(&mut self, other: &Self) {
         self.requests = self.requests.saturating_add(other.requests);
         self.failures = self.failures.saturating_add(other.failures);
+        self.redirects = self.redirects.saturating_add(other.redirects);
         self.succeeded.merge(&other.succeeded);
         self.failed.merge(&other.failed);
         other.causes.iter().for_each(|(cause, count)| self.add_cause(cause, *count));

@@ -1,16 +1,19 @@
 //! Line that a worker prints once per second. The operator reads it from the log of the pod.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    num::NonZeroU32,
+};
 
 use serde::{Deserialize, Serialize};
 
-use super::{MAX_NAMES, MAX_THRESHOLDS, Tally, Threshold, is_default};
+use super::{MAX_NAMES, MAX_THRESHOLDS, Tally, Threshold, Warning, is_default};
 
 /// Requests of one worker that have ended within about a second. Times are milliseconds since 1970, by the clock of the worker's node.
 ///
 /// A worker can outlive the version of the operator that started it, so fields can be added, but not changed.
 #[serde_with::skip_serializing_none]
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Tick {
     /// Number of the tick, starting at 1.
@@ -31,11 +34,23 @@ pub struct Tick {
     /// Number of requests that started late, because the worker was too busy.
     #[serde(skip_serializing_if = "is_default")]
     pub late: u64,
+    /// Number of times that a request was sent again, because the server had not read it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub resent: u64,
+    /// Milliseconds in which a script has waited in vain for any response. They end in this tick, and can start long before it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub unanswered: u64,
     /// Times of the first and the last failure.
     pub failing: Option<TimeSpan>,
     /// Description of the first failure.
     pub error: Option<String>,
-    /// Whether the script has failed, and has not started again yet.
+    /// Text of the first exception of a script.
+    pub exception: Option<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub warnings: BTreeSet<Warning>,
+    /// Owner of the script's files, if the user of the worker can't read them. The worker has then done nothing.
+    pub needs_user: Option<NonZeroU32>,
+    /// Whether the script has failed, and has not started again yet. Only workers of version 0.1.0 set it.
     #[serde(skip_serializing_if = "is_default")]
     pub is_down: bool,
     /// Thresholds of a k6 script with their samples, by metric.
@@ -52,6 +67,14 @@ pub struct Totals {
     /// Number of requests, including failed ones.
     pub requests: u64,
     pub failures: u64,
+}
+
+impl Totals {
+    /// Adds other requests.
+    pub const fn merge(&mut self, other: Self) {
+        self.requests = self.requests.saturating_add(other.requests);
+        self.failures = self.failures.saturating_add(other.failures);
+    }
 }
 
 impl From<[u64; 2]> for Totals {
@@ -139,9 +162,14 @@ impl Tick {
         let failure = if let Some(End::Failed(message)) = &self.end { Some(message) } else { None };
         self.requests.len() <= MAX_NAMES + 1
             && conditions.count().max(self.thresholds.len()) <= MAX_THRESHOLDS
-            && self.thresholds.values().all(|threshold| threshold.samples.causes.is_empty())
+            && self.thresholds.values().all(Threshold::is_valid)
             && names.all(|name| name.len() <= Self::MAX_NAME_BYTES)
-            && self.error.iter().chain(failure).all(|message| message.len() <= Self::MAX_MESSAGE_BYTES)
+            && self
+                .error
+                .iter()
+                .chain(&self.exception)
+                .chain(failure)
+                .all(|message| message.len() <= Self::MAX_MESSAGE_BYTES)
             && times.all(|time| (0..Self::MAX_TIME).contains(&time))
             && self.from <= self.until
     }

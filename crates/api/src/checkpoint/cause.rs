@@ -36,7 +36,7 @@ pub enum Cause {
         /// Name of the load.
         load: String,
     },
-    /// So many requests of a load have failed that it reached `stopAtFailureRate`.
+    /// Too many requests of a load have failed: for `stopAtFailureRate`, for `abortOnFail`, or for a load that nothing judges.
     FailedRequests {
         /// Name of the load.
         load: String,

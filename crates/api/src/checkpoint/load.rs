@@ -2,14 +2,14 @@
 
 #![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use super::{Failure, SectionKind};
 use crate::format;
-use soak_analysis::load::{OTHER, Tally, Threshold, TimeSpan, Timeline, Totals};
+use soak_analysis::load::{OTHER, Tally, Threshold, TimeSpan, Timeline, Totals, Warning};
 
 /// Maximum number of faults in a section for which the effect on a load is measured.
 pub const MAX_FAULT_WINDOWS: usize = 64;
@@ -29,6 +29,10 @@ pub struct LoadResults {
     pub dropped: u64,
     /// Number of requests that started late, because a worker was too busy.
     pub late: u64,
+    /// Number of times that a request was sent again, because the server had not read it.
+    pub resent: u64,
+    /// Requests that have ended while a fault was active.
+    pub in_faults: Totals,
     /// Number of requests during the warm-up. No other field includes them.
     pub warm_up: u64,
     /// Number of workers that ended before the load did.
@@ -37,8 +41,12 @@ pub struct LoadResults {
     pub reported_milliseconds: u64,
     /// Total time for which workers should have reported results, but did not.
     pub missing_milliseconds: u64,
+    /// Total time outside of faults in which the script of a worker has waited in vain for any response.
+    pub unanswered_milliseconds: u64,
     /// Description of a recent failed request.
     pub last_error: Option<String>,
+    /// Text of a recent exception of the script.
+    pub last_exception: Option<String>,
 }
 
 impl LoadResults {
@@ -54,13 +62,17 @@ impl LoadResults {
             (&mut self.started, other.started),
             (&mut self.dropped, other.dropped),
             (&mut self.late, other.late),
+            (&mut self.resent, other.resent),
             (&mut self.warm_up, other.warm_up),
+            (&mut self.unanswered_milliseconds, other.unanswered_milliseconds),
             (&mut self.lost_workers, other.lost_workers),
             (&mut self.reported_milliseconds, other.reported_milliseconds),
             (&mut self.missing_milliseconds, other.missing_milliseconds),
         ] {
             *total = total.saturating_add(added);
         }
+        self.in_faults.merge(other.in_faults);
+        self.last_exception = other.last_exception.clone().or(self.last_exception.take());
         self.last_error = other.last_error.clone().or(self.last_error.take());
     }
 
@@ -83,6 +95,11 @@ impl LoadResults {
     /// Returns the time for which a load with this number of workers was requested, in seconds.
     pub fn seconds(&self, workers: u32) -> f64 {
         (self.reported_milliseconds as f64 + self.missing_milliseconds as f64) / 1e3 / f64::from(workers.max(1))
+    }
+
+    /// Returns the share of the reported time in which a script got no response.
+    pub fn unanswered_share(&self) -> f64 {
+        (self.unanswered_milliseconds as f64 / self.reported_milliseconds.max(1) as f64).min(1.0)
     }
 
     /// Returns the share of the requested load that was sent and reported.
@@ -207,6 +224,24 @@ pub struct FaultWindow {
     pub failing: Option<TimeSpan>,
 }
 
+/// Time in which at least one worker has reported.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SampledTime {
+    /// Length of the time.
+    pub milliseconds: u64,
+    /// End of the time.
+    pub until: i64,
+}
+
+impl SampledTime {
+    /// Adds the part of a period that is not included yet.
+    pub fn add(&mut self, from: i64, until: i64) {
+        self.milliseconds += (until - from.max(self.until)).max(0).unsigned_abs();
+        self.until = self.until.max(until);
+    }
+}
+
 /// State of a load. Its size depends on neither the rate nor the time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -237,11 +272,22 @@ pub struct LoadStatus {
     pub faults: Vec<FaultWindow>,
     /// Thresholds of a k6 script with their samples, by metric.
     pub thresholds: BTreeMap<String, Threshold>,
+    /// Time that these samples cover.
+    pub sampled: SampledTime,
+    /// Problems of the script that the workers have noticed.
+    pub warnings: BTreeSet<Warning>,
+    /// User of the workers, if the default one can't read the script.
+    pub user: Option<u32>,
     /// Reason why the last lost worker has ended.
     pub last_loss: Option<String>,
 }
 
 impl LoadStatus {
+    /// Returns the time by which thresholds divide a counter. Version 0.1.0 has only stored the mean time of the workers.
+    pub fn threshold_seconds(&self) -> f64 {
+        (self.sampled.milliseconds as f64 / 1e3).max(self.totals.seconds(self.workers))
+    }
+
     /// Returns the number of workers that send requests.
     pub fn active_workers(&self) -> usize {
         self.activation.iter().flat_map(Activation::workers).filter(|worker| worker.last_tick > 0).count()
@@ -260,7 +306,7 @@ impl LoadStatus {
         for results in [&mut self.totals, &mut self.section] {
             results.requests = BTreeMap::from([(OTHER.to_owned(), results.total())]);
         }
-        self.thresholds.values_mut().for_each(|it| (it.samples, it.has_invalid_sample) = (Tally::default(), true));
+        self.thresholds.values_mut().for_each(Threshold::forget_distribution);
         (self.faults, self.timeline) = (Vec::new(), Timeline::default());
     }
 }

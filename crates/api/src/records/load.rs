@@ -139,6 +139,8 @@ pub struct LoadRecord {
     pub dropped: u64,
     /// Number of requests that started over 100 ms late, because a worker was too busy.
     pub late: u64,
+    /// Number of times that a request was sent again, because the server had not read it.
+    pub resent: u64,
     /// Number of requests during the warm-up. Only the timeline includes them.
     pub warm_up_requests: u64,
     /// Number of workers that ended before the load did.
@@ -146,6 +148,9 @@ pub struct LoadRecord {
     /// Description of a recent failed request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
+    /// Text of a recent exception of the script.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_exception: Option<String>,
     /// Effects of the faults. Only set in the records of sections.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<FaultImpact>,
@@ -168,9 +173,11 @@ impl LoadRecord {
             share: results.share(),
             dropped: results.dropped,
             late: results.late,
+            resent: results.resent,
             warm_up_requests: results.warm_up,
             lost_workers: results.lost_workers,
             last_error: results.last_error.clone(),
+            last_exception: results.last_exception.clone(),
             faults: Vec::new(),
             timeline: Vec::new(),
         }

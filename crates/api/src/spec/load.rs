@@ -89,6 +89,11 @@ impl LoadSpec {
         }
     }
 
+    /// Returns whether the load follows the `LoadTestShape` of a locustfile.
+    pub fn shares_shape(&self) -> bool {
+        self.locust.as_ref().is_some_and(|locust| locust.share_shape)
+    }
+
     /// Returns the script of k6 or Locust.
     pub fn script(&self) -> Option<&Script> {
         self.k6.as_ref().map(|k6| &k6.script).or(self.locust.as_ref().map(|locust| &locust.script))
@@ -133,7 +138,8 @@ pub struct HttpLoad {
     /// Defaults to 1,000.
     #[schemars(range(min = 1, max = 100_000))]
     pub max_in_flight: Option<u32>,
-    /// Time after which a connection is replaced, so that new pods of a Service get requests. Defaults to 30s.
+    /// Maximum age of a connection. Defaults to 30s. The workers also replace 30 connections per second, so that all pods of a Service get
+    /// requests. A longer time than the default turns that off.
     pub connection_lifetime: Option<Duration>,
 }
 
@@ -143,7 +149,7 @@ pub struct HttpLoad {
 pub enum Protocol {
     /// HTTP/1.1, with one connection for each concurrent request.
     Http1,
-    /// HTTP/2, with one connection for each worker and server.
+    /// HTTP/2, whose concurrent requests share a connection up to the limit of the server.
     Http2,
 }
 
@@ -262,4 +268,7 @@ pub struct LocustLoad {
     /// URL to which the paths of the script are relative. Defaults to the `host` in the script.
     #[schemars(length(min = 1, max = 2048))]
     pub host: Option<String>,
+    /// Whether the workers divide the users of a `LoadTestShape`, and a step ends with the shape. Otherwise, each worker starts all of them.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub share_shape: bool,
 }

@@ -30,6 +30,12 @@ pub(super) fn find_faults(plan: &Plan, status: &RunState) -> Vec<Fault> {
     faults.collect()
 }
 
+/// Returns the sum of the times for which each fault was active within a period, in milliseconds.
+pub(super) fn overlap(faults: &[Fault], from: i64, until: i64) -> u64 {
+    let within = |fault: &Fault| fault.until.map_or(until, |end| end.min(until)) - fault.from.max(from);
+    faults.iter().map(|fault| within(fault).max(0).unsigned_abs()).sum()
+}
+
 /// Adds a tick to the faults that it belongs to. `failing` has the times of its first and last failure.
 pub(super) fn add(load: &mut LoadStatus, faults: &[Fault], tick: &Point, failing: Option<TimeSpan>) {
     for fault in faults.iter().filter(|fault| fault.from < tick.until) {
@@ -59,10 +65,13 @@ pub(super) fn add(load: &mut LoadStatus, faults: &[Fault], tick: &Point, failing
     }
 }
 
-/// Returns the effect of a fault, or `None` if its step has injected none.
+/// Returns the effect of a fault, or `None` if its step has injected none, or if no request could have felt it.
 pub(super) fn describe(window: &FaultWindow, step: &StepStatus) -> Option<FaultImpact> {
     let FaultWindow { phase, step: name, before, during, after, failing } = window;
     let injected_at = step.fault()?.injected_at.timestamp_millis();
+    if during.requests == 0 && after.requests == 0 {
+        return None;
+    }
     // A deleted pod stops responding before its deletion is confirmed.
     let failing = failing.map_or(0, |span| span.last - span.first.min(injected_at));
     Some(FaultImpact {

@@ -2,14 +2,17 @@
 //!
 //! A load in `spec.loads` and the load of a step differ only in when they are requested ([`Demand`]). [`workers`] keeps the requested
 //! workers running, and [`ticks`] counts what they report. The status stores the results together with the number of each worker's last
-//! tick, so a crash of the operator neither loses nor doubles a request. [`results`] passes them on to records, expressions and the verdict.
+//! tick, so a crash of the operator neither loses nor doubles a request. [`results`] passes them on to records and expressions, and
+//! [`verdict`] judges them.
 //!
 //! This folder reads the steps in the state of a run, and can end the run. It uses no other folder.
 
 mod impact;
 mod readiness;
 mod results;
+mod scripts;
 mod ticks;
+mod verdict;
 mod workers;
 
 use std::collections::BTreeMap;
@@ -17,7 +20,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 
 use super::Context;
-use soak_analysis::load::{MAX_NAMES, OTHER, Tally};
+use soak_analysis::load::{MAX_NAMES, MAX_THRESHOLDS, OTHER, Tally};
 use soak_api::{
     Reason, RunState,
     checkpoint::{Activation, Cause, LoadAttempt, LoadResults, LoadStatus, PhaseStatus, Slot, StepState},
@@ -28,7 +31,8 @@ use soak_plan::{
     run::{LoadPlan, StepPlan},
 };
 
-pub(super) use results::{describe_activity, notes, variable};
+pub(super) use results::{describe_activity, variable};
+pub(super) use verdict::{Unjudged, find_unjudged_failure, notes};
 
 /// State of the loads, as the steps of the current phase see it.
 #[derive(Default)]
@@ -75,6 +79,8 @@ struct Decision<'a, 'c> {
     phases: &'a [PhaseStatus],
     /// Number of further request names that the run can have.
     free_names: usize,
+    /// Number of threshold conditions that the other loads leave to this one.
+    free_conditions: usize,
     context: &'a mut Context<'c>,
 }
 
@@ -123,6 +129,8 @@ fn advance_load<'a>(
     };
     let faults = impact::find_faults(plan, status);
     let free_names = free_names(plan, status);
+    let others = status.loads.iter().filter(|load| load.name != load_plan.name);
+    let used_conditions = scripts::count_conditions(others.flat_map(|load| load.thresholds.values()));
     let awaited = awaited_time(status);
     let load = &mut status.loads[index];
     let new = || Activation {
@@ -145,6 +153,7 @@ fn advance_load<'a>(
         faults: &faults,
         phases: status.current_section.as_ref().map_or(&[], |section| &section.phases),
         free_names,
+        free_conditions: MAX_THRESHOLDS.saturating_sub(used_conditions),
         context,
     };
     let counted_until = decision.count_ticks(awaited);

@@ -5,7 +5,7 @@
 use chrono::{DateTime, TimeDelta};
 
 use super::{Decision, ticks::RECENT};
-use soak_analysis::load::Tick;
+use soak_analysis::load::{SCRIPT, Tick};
 use soak_api::{
     Reason,
     checkpoint::{Cause, Failure},
@@ -25,6 +25,11 @@ const MIN_REQUESTS: u64 = 10;
 impl Decision<'_, '_> {
     /// Records which requests have succeeded, until the load has worked.
     pub(super) fn note_first_requests(&mut self, tick: &Tick) {
+        // The iterations of a k6 script for Redis or Kafka have no requests.
+        let has_only_exceptions = self.plan.spec.k6.is_some() && tick.requests.keys().all(|name| name == SCRIPT);
+        if has_only_exceptions && !self.load.has_worked && tick.started > tick.total().failures {
+            self.load.first_requests.insert(String::new(), true);
+        }
         for (name, tally) in tick.requests.iter().filter(|_| !self.load.has_worked) {
             // A script can contain requests that are meant to fail, so any success counts for it.
             let is_planned = self.plan.spec.http.is_some() && self.load.totals.requests.contains_key(name);
@@ -119,7 +124,7 @@ impl Decision<'_, '_> {
     }
 
     /// Returns the latest error as the end of a message.
-    fn describe_error(&self) -> String {
+    pub(super) fn describe_error(&self) -> String {
         let error = self.added.last_error.as_ref().or(self.load.totals.last_error.as_ref());
         error.map_or_else(String::new, |error| format!(": {error}"))
     }

@@ -8,10 +8,12 @@ use super::impact;
 use soak_api::{
     RunState,
     checkpoint::{LoadResults, LoadStatus, OutputValue, SectionStatus},
-    format,
     records::{Figures, LoadRecord},
 };
-use soak_plan::{Plan, run::LoadPlan};
+use soak_plan::{
+    Plan,
+    run::{FAILED_REQUESTS, FAILING_SECONDS, LoadPlan},
+};
 
 /// Moves the results since the previous section into the finished one, and adds the effect of each fault to the outputs of its step.
 pub(super) fn close_section(status: &mut RunState) {
@@ -43,9 +45,6 @@ pub(super) fn close_section(status: &mut RunState) {
     }
     section.loads = Some(records);
 }
-
-const FAILED_REQUESTS: &str = "failedRequests";
-const FAILING_SECONDS: &str = "failingSeconds";
 
 /// Returns the variable `loads` with the figures of a section so far.
 pub(crate) fn variable(plan: &Plan, status: &RunState, section: &SectionStatus) -> Value {
@@ -91,41 +90,4 @@ pub(crate) fn describe_activity(status: &RunState) -> Option<String> {
         _ if load.is_over => Some(format!("Stopping load {}", load.name)),
         activation => (!activation.message.is_empty()).then(|| format!("Load {}: {}", load.name, activation.message)),
     })
-}
-
-/// Part of the verdict's message about a load.
-pub(crate) struct Note {
-    pub message: String,
-    /// Whether too little of the load was sent.
-    pub prevents_success: bool,
-}
-
-/// Returns a note for each load that has started.
-pub(crate) fn notes(plan: &Plan, status: &RunState) -> Vec<Note> {
-    plan.loads.iter().filter_map(|plan| Some(note(plan, status.load(&plan.name)?))).collect()
-}
-
-fn note(plan: &LoadPlan, load: &LoadStatus) -> Note {
-    let (results, total) = (&load.totals, load.totals.total());
-    let is_short = results.share() < plan.min_share;
-    let mut parts = vec![format!("{} of {} requests failed", total.failures, total.requests)];
-    let frequent = total.causes.iter().max_by_key(|(_, count)| **count);
-    parts[0].extend(frequent.map(|(cause, count)| format!(" ({count} {cause})")));
-    if is_short {
-        let [share, required] =
-            [results.share(), plan.min_share].map(|it| format::value((it * 1e3).floor() / 1e3, "%"));
-        parts.insert(0, format!("only {share} of the load was sent, and minShare is {required}"));
-    }
-    let cure = if load.generator == "k6" { "raise maxVUs in the script" } else { "raise http.maxInFlight or workers" };
-    let loss = load.last_loss.as_deref().unwrap_or_default();
-    let problems = [
-        (results.lost_workers, format!("lost workers ({loss})")),
-        (results.dropped, format!("dropped ({cure})")),
-        (results.late, "late (the workers need more CPU)".to_owned()),
-    ];
-    parts.extend(problems.into_iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")));
-    Note {
-        message: format!("load {}: {}", load.name, parts.join(", ")),
-        prevents_success: is_short || total.requests == 0,
-    }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{Decision, impact};
-use soak_analysis::load::{End, OTHER, Point, Tally, Tick, cause};
+use soak_analysis::load::{End, OTHER, Point, Tally, Tick, Totals, cause};
 use soak_api::checkpoint::Worker;
 use soak_plan::{Observations, WorkerState};
 
@@ -91,6 +91,9 @@ impl Decision<'_, '_> {
     }
 
     fn add_tick(&mut self, index: usize, tick: &Tick) {
+        if let Some(user) = tick.needs_user {
+            return self.change_user(index, user.get());
+        }
         let slot = &mut self.activation.slots[index];
         let Some(worker) = &mut slot.worker else { return };
         let point = Point::from(tick);
@@ -110,6 +113,8 @@ impl Decision<'_, '_> {
         self.load.timeline.add(&point);
         self.load.recent.add(&point);
         self.added.last_error = tick.error.clone().or(self.added.last_error.take());
+        self.added.last_exception = tick.exception.clone().or(self.added.last_exception.take());
+        self.add_warnings(tick);
         if warm_up > 0 && tick.from < warm_until {
             self.added.warm_up = self.added.warm_up.saturating_add(point.tally.requests).saturating_add(requests);
         } else {
@@ -119,6 +124,10 @@ impl Decision<'_, '_> {
                 self.add_requests(OTHER, &Tally { requests, failures, causes, ..Tally::default() });
             }
             self.add_results(tick);
+            self.add_thresholds(tick);
+            if impact::overlap(self.faults, tick.from, tick.until) > 0 {
+                self.added.in_faults.merge(Totals { requests: point.tally.requests, failures: point.tally.failures });
+            }
             self.add_failures_to_phase(tick, point.tally.failures);
             impact::add(self.load, self.faults, &point, tick.failing);
         }
@@ -136,6 +145,8 @@ impl Decision<'_, '_> {
 
     fn add_results(&mut self, tick: &Tick) {
         tick.requests.iter().for_each(|(name, tally)| self.add_requests(name, tally));
+        let silent_from = tick.until.saturating_sub_unsigned(tick.unanswered);
+        let unanswered = tick.unanswered.saturating_sub(impact::overlap(self.faults, silent_from, tick.until));
         let time =
             if tick.is_down { &mut self.added.missing_milliseconds } else { &mut self.added.reported_milliseconds };
         for (total, added) in [
@@ -143,13 +154,10 @@ impl Decision<'_, '_> {
             (&mut self.added.started, tick.started),
             (&mut self.added.dropped, tick.dropped),
             (&mut self.added.late, tick.late),
+            (&mut self.added.resent, tick.resent),
+            (&mut self.added.unanswered_milliseconds, unanswered),
         ] {
             *total = total.saturating_add(added);
-        }
-        // Each tick has all thresholds of the script. Only a script that was changed during the run has others.
-        self.load.thresholds.retain(|metric, _| tick.thresholds.is_empty() || tick.thresholds.contains_key(metric));
-        for (metric, threshold) in &tick.thresholds {
-            self.load.thresholds.entry(metric.clone()).or_default().merge(threshold);
         }
     }
 

@@ -163,3 +163,69 @@ fn invalid_load_names_field_and_cure() {
     let error = parse(spec_with_steps(steps)).map(drop).unwrap_err().to_string();
     assert!(error.contains("steps[0].load") && error.contains("workers"), "{error}");
 }
+
+/// Returns the status of a run whose requests fail from the tenth second on.
+fn mostly_failing(spec: Value) -> soak_api::RunState {
+    let mut world = World::new(spec);
+    world.downtime = Some(world.now + TimeDelta::seconds(10)..world.now + DAY);
+    world.run_for(HOUR)
+}
+
+#[test]
+fn load_that_nothing_judges_fails_if_most_requests_do() {
+    let status = mostly_failing(under_load(1, json!({})));
+    assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Failed, "CriteriaNotMet"));
+    assert!(status.message.contains("failed outside of faults, and no check allows that"), "{}", status.message);
+    assert_eq!(parse(under_load(1, json!({}))).unwrap().unjudged_loads().count(), 1);
+
+    let mut world = World::new(under_load(1, json!({})));
+    world.downtime = Some(world.now + TimeDelta::seconds(10)..world.now + TimeDelta::seconds(30));
+    assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded);
+}
+
+#[test]
+fn check_or_expression_decides_about_its_load_and_verdict_names_failing_request() {
+    let check = json!({"name": "errors", "metric": "loads.shop", "statistic": "FailureRate", "max": "95%"});
+    let steps = json!([
+        {"name": "wait", "sleep": {"duration": "1m"}},
+        {"name": "judge", "assert": {"conditions": [{"expression": "loads.shop.failureRate < 0.95"}]}},
+    ]);
+    for fields in [json!({"criteria": {"checks": [check]}}), json!({"phases": [{"name": "work", "steps": steps}]})] {
+        let spec = merge(under_load(1, json!({})), fields);
+        assert_eq!(parse(spec.clone()).unwrap().unjudged_loads().count(), 0);
+        let status = mostly_failing(spec);
+        assert!(
+            status.phase == RunPhase::Succeeded && status.message.contains("calls of home failed"),
+            "{}",
+            status.message
+        );
+    }
+}
+
+#[test]
+fn script_that_fails_when_it_is_stopped_fails_run() {
+    let steps = json!([
+        {"name": "noise", "background": true, "load": load(json!({}))},
+        {"name": "wait", "sleep": {"duration": "1m"}},
+    ]);
+    for spec in [under_load(1, json!({})), merge(spec_with_steps(steps), json!({"cycles": 1}))] {
+        let mut world = World::new(spec);
+        world.advance_seconds(20);
+        world.workers.get_mut(&1).unwrap().failure_at_stop = Some("wrong balance");
+        let status = world.run_for(HOUR);
+        assert!(status.phase == RunPhase::Failed && status.message.contains("wrong balance"), "{}", status.message);
+    }
+}
+
+#[test]
+fn verdict_says_that_script_of_lost_worker_started_again() {
+    let mut world =
+        World::new(under_load(1, json!({"rate": null, "http": null, "k6": {"image": "k6", "script": "x"}})));
+    world.advance_seconds(20);
+    world.workers.get_mut(&1).unwrap().end = Some((world.now, Some(soak_analysis::load::End::Stopped)));
+    let message = world.run_for(HOUR).message;
+    assert!(
+        message.contains("1 lost workers (the pod was deleted or evicted; their script started again)"),
+        "{message}"
+    );
+}

@@ -115,7 +115,16 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> Conclusion {
                 (reason, format!("{message}; {}", note.message))
             }
         });
-    apply_checks(reason, message, status)
+    let conclusion = apply_checks(reason, message, status);
+    let has_failed = matches!(conclusion.reason, Reason::CriteriaNotMet | Reason::InfrastructureError);
+    match loads::find_unjudged_failure(plan, status).filter(|_| !has_failed) {
+        Some(loads::Unjudged { load, message }) => Conclusion {
+            reason: Reason::CriteriaNotMet,
+            message: format!("{message}; {}", conclusion.message),
+            cause: Cause::FailedRequests { load },
+        },
+        None => conclusion,
+    }
 }
 
 /// Combines the verdict on the cycles with the results of the checks. The worse one counts, and comes first in the message.

@@ -1,204 +1,164 @@
-//! Connections to one server. They are renewed, because a Service balances connections, not requests.
+//! One connection to a server, and what its errors say about a request.
 
 use std::{
+    cell::Cell,
     error::Error,
-    fmt, io,
-    net::SocketAddr,
-    time::{Duration, Instant},
+    future::poll_fn,
+    io,
+    pin::Pin,
+    rc::Rc,
+    task::{Context, Poll, ready},
+    time::Instant,
 };
 
-use http::{Request, Response, uri::Authority};
+use http::{Request, Response};
 use http_body_util::Full;
 use hyper::{
     body::{Bytes, Incoming},
     client::conn::{http1, http2},
 };
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use rustls::pki_types::ServerName;
 use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    net::{TcpStream, lookup_host},
-    sync::Mutex,
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    net::TcpStream,
 };
-use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
-use super::tls;
-use crate::{config::Http, recorder::Failure};
+use crate::recorder::Failure;
 use soak_analysis::load::cause;
 
-/// Time for which the addresses of a host are used.
-const ADDRESS_LIFETIME: Duration = Duration::from_secs(5);
 /// Maximum size of the read buffer of a connection, and thus of the headers of a response.
 const MAX_BUFFER: usize = 64 << 10;
 
-/// Scheme, host and port of a URL.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Origin {
-    pub authority: String,
-    host: String,
-    port: u16,
-    is_tls: bool,
-}
-
-impl Origin {
-    /// Returns the origin of a URL, and its path with the query.
-    pub fn parse(url: &str) -> Result<(Self, String), &'static str> {
-        let (rest, is_tls) = match url.split_once("://") {
-            Some(("http", rest)) => (rest, false),
-            Some(("https", rest)) => (rest, true),
-            _ => return Err("must start with http:// or https://"),
-        };
-        let (authority, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-        if authority.contains('@') {
-            return Err("must not contain credentials; use the field auth");
-        }
-        let parsed = authority.parse::<Authority>().ok().filter(|it| !it.host().is_empty() && !authority.contains('$'));
-        let parsed = parsed.ok_or("must have a host name without variables")?;
-        let default_port = (parsed.host() == authority).then_some(if is_tls { 443 } else { 80 });
-        let port = parsed.port_u16().or(default_port).ok_or("must have a port from 1 to 65535, or no port")?;
-        let host = parsed.host().trim_matches(['[', ']']).to_owned();
-        let path = format!("/{}", path.strip_prefix('/').unwrap_or(path));
-        Ok((Self { authority: authority.to_owned(), host, port, is_tls }, path))
-    }
-}
-
-impl fmt::Display for Origin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}://{}", if self.is_tls { "https" } else { "http" }, self.authority)
-    }
-}
-
 enum Sender {
     Http1(http1::SendRequest<Full<Bytes>>),
-    Http2(http2::SendRequest<Full<Bytes>>),
+    Http2(Streams),
+}
+
+/// Handle of a connection with HTTP/2.
+#[derive(Clone)]
+struct Streams {
+    sender: http2::SendRequest<Full<Bytes>>,
+    /// Number of concurrent requests that the server allows. Each handle has a reference, so they also count the requests.
+    limit: Rc<Cell<usize>>,
 }
 
 /// Open connection. Dropping the last handle closes it.
 pub(super) struct Connection {
     sender: Sender,
-    expires_at: Instant,
+    pub expires_at: Instant,
+    /// Whether an earlier request has got its response.
+    pub has_answered: bool,
+}
+
+/// End of a request that got no response.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fate {
+    /// The request was not sent, or the server has said that it didn't process it.
+    Unprocessed,
+    /// The connection was reset, as when a server closes it with unread data.
+    Reset,
+    /// The server has closed a connection with HTTP/1.
+    Closed,
+    Failed,
+}
+
+/// Error of a request that got no response.
+pub(super) struct SendError {
+    pub fate: Fate,
+    pub failure: Failure,
 }
 
 impl Connection {
+    pub async fn start(stream: impl Transport, is_http2: bool, expires_at: Instant) -> hyper::Result<Self> {
+        let stream = TokioIo::new(ResetAware(stream));
+        let sender = if is_http2 {
+            let (sender, mut connection) = http2::handshake(TokioExecutor::new(), stream).await?;
+            let limit = Rc::new(Cell::new(connection.current_max_send_streams()));
+            let shared = Rc::downgrade(&limit);
+            tokio::task::spawn_local(poll_fn(move |context| {
+                let result = Pin::new(&mut connection).poll(context);
+                shared.upgrade().inspect(|limit| limit.set(connection.current_max_send_streams()));
+                result
+            }));
+            Sender::Http2(Streams { sender, limit })
+        } else {
+            let (sender, connection) = http1::Builder::new().max_buf_size(MAX_BUFFER).handshake(stream).await?;
+            tokio::task::spawn_local(connection);
+            Sender::Http1(sender)
+        };
+        Ok(Self { sender, expires_at, has_answered: false })
+    }
+
     pub fn is_usable_at(&self, time: Instant) -> bool {
         time < self.expires_at
             && !match &self.sender {
                 Sender::Http1(sender) => sender.is_closed(),
-                Sender::Http2(sender) => sender.is_closed(),
+                Sender::Http2(streams) => streams.sender.is_closed(),
             }
+    }
+
+    /// Returns whether another request can start. The handle in the list of open connections sends none itself.
+    pub fn has_room(&self) -> bool {
+        match &self.sender {
+            Sender::Http1(_) => true,
+            Sender::Http2(Streams { limit, .. }) => Rc::strong_count(limit) <= limit.get(),
+        }
     }
 
     /// Returns another handle if the connection can have several requests at the same time.
-    fn share(&self) -> Option<Self> {
-        let Sender::Http2(sender) = &self.sender else { return None };
-        Some(Self { sender: Sender::Http2(sender.clone()), expires_at: self.expires_at })
+    pub fn share(&self) -> Option<Self> {
+        let Sender::Http2(streams) = &self.sender else { return None };
+        Some(Self { sender: Sender::Http2(streams.clone()), ..*self })
     }
 
-    /// Sends a request. The error says whether the server may have received it.
-    pub async fn send(&mut self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>, (hyper::Error, bool)> {
+    /// Returns whether both are handles of one connection.
+    pub fn is_same(&self, other: &Self) -> bool {
+        matches!((&self.sender, &other.sender), (Sender::Http2(one), Sender::Http2(other)) if Rc::ptr_eq(&one.limit, &other.limit))
+    }
+
+    pub async fn send(&mut self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>, SendError> {
+        let unsent = |error| SendError { fate: Fate::Unprocessed, failure: failure_from(&error) };
         let result = match &mut self.sender {
             Sender::Http1(sender) => {
-                sender.ready().await.map_err(|error| (error, false))?;
+                sender.ready().await.map_err(unsent)?;
                 sender.try_send_request(request).await
             }
-            Sender::Http2(sender) => sender.try_send_request(request).await,
+            Sender::Http2(streams) => streams.sender.try_send_request(request).await,
         };
         result.map_err(|error| {
-            let was_sent = error.message().is_none();
-            (error.into_error(), was_sent)
+            if error.message().is_some() {
+                return unsent(error.into_error());
+            }
+            let error = error.into_error();
+            SendError { fate: find_fate(&error), failure: failure_from(&error) }
         })
     }
 }
 
-/// Server to which connections can be opened.
-pub(super) struct Server {
-    pub origin: Origin,
-    pub lifetime: Duration,
-    is_http2: bool,
-    tls: Option<(TlsConnector, ServerName<'static>)>,
-    /// Addresses of the host, with the time of their lookup.
-    addresses: Mutex<Option<(Instant, Vec<SocketAddr>)>>,
-    /// Connection for all requests with HTTP/2.
-    shared: Mutex<Option<Connection>>,
+fn find_fate(error: &hyper::Error) -> Fate {
+    let root = root_of(error);
+    if let Some(error) = root.downcast_ref::<h2::Error>() {
+        // After a GOAWAY, only the streams that the server has not seen get this error (RFC 9113, 8.7).
+        let is_unseen = error.is_go_away() && error.reason() == Some(h2::Reason::NO_ERROR);
+        let is_refused = error.reason() == Some(h2::Reason::REFUSED_STREAM);
+        return if error.is_remote() && (is_unseen || is_refused) { Fate::Unprocessed } else { Fate::Failed };
+    }
+    match root.downcast_ref::<io::Error>().map(io::Error::kind) {
+        Some(io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe) => Fate::Reset,
+        Some(io::ErrorKind::UnexpectedEof) => Fate::Closed,
+        _ if error.is_incomplete_message() || error.is_canceled() => Fate::Closed,
+        _ => Fate::Failed,
+    }
 }
 
-impl Server {
-    pub fn new(origin: Origin, http: &Http) -> Result<Self, String> {
-        let tls = origin.is_tls.then(|| tls::connector(&http.tls, &origin.host, http.is_http2)).transpose()?;
-        let (lifetime, is_http2) = (http.connection_lifetime, http.is_http2);
-        Ok(Self { origin, lifetime, is_http2, tls, addresses: Mutex::default(), shared: Mutex::default() })
-    }
-
-    /// Returns a connection, and whether it is new.
-    pub async fn connect(&self) -> Result<(Connection, bool), Failure> {
-        if !self.is_http2 {
-            return Ok((self.open().await?, true));
-        }
-        let mut shared = self.shared.lock().await;
-        if let Some(connection) =
-            shared.as_ref().filter(|it| it.is_usable_at(Instant::now())).and_then(Connection::share)
-        {
-            return Ok((connection, false));
-        }
-        let connection = self.open().await?;
-        *shared = connection.share();
-        Ok((connection, true))
-    }
-
-    /// Stops sharing a connection that has failed.
-    pub async fn forget(&self, connection: &Connection) {
-        self.shared.lock().await.take_if(|shared| shared.expires_at == connection.expires_at);
-    }
-
-    async fn open(&self) -> Result<Connection, Failure> {
-        let stream = TcpStream::connect(&*self.resolve().await?).await.map_err(|error| {
-            let Failure { cause, message } = failure_from(&error);
-            Failure::new(cause, format!("failed to connect to {}: {message}", self.origin.authority))
-        })?;
-        stream.set_nodelay(true).map_err(|error| failure_from(&error))?;
-        let sender = match &self.tls {
-            None => self.handshake(stream).await,
-            Some((connector, name)) => {
-                self.handshake(connector.connect(name.clone(), stream).await.map_err(|error| failure_from(&error))?)
-                    .await
-            }
-        };
-        // Connections that were opened together must not all be renewed together.
-        let expires_at = Instant::now() + self.lifetime.mul_f64(1.0 - fastrand::f64() / 4.0);
-        Ok(Connection { sender: sender.map_err(|error| failure_from(&error))?, expires_at })
-    }
-
-    async fn handshake(&self, stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> hyper::Result<Sender> {
-        let stream = TokioIo::new(stream);
-        if self.is_http2 {
-            let (sender, connection) = http2::handshake(TokioExecutor::new(), stream).await?;
-            tokio::task::spawn_local(connection);
-            return Ok(Sender::Http2(sender));
-        }
-        let (sender, connection) = http1::Builder::new().max_buf_size(MAX_BUFFER).handshake(stream).await?;
-        tokio::task::spawn_local(connection);
-        Ok(Sender::Http1(sender))
-    }
-
-    /// Returns the addresses of the host. Each call starts with another one, so that all pods of a headless Service get requests.
-    async fn resolve(&self) -> Result<Vec<SocketAddr>, Failure> {
-        let mut known = self.addresses.lock().await;
-        if let Some((_, addresses)) =
-            known.as_mut().filter(|(at, it)| at.elapsed() < ADDRESS_LIFETIME && !it.is_empty())
-        {
-            addresses.rotate_left(1);
-            return Ok(addresses.clone());
-        }
-        let Origin { host, port, .. } = &self.origin;
-        let found = lookup_host((host.as_str(), *port)).await;
-        let found = found.map_err(|error| Failure::new(cause::DNS, format!("failed to resolve {host}: {error}")))?;
-        Ok(known.insert((Instant::now(), found.collect())).1.clone())
-    }
+fn root_of<'a>(error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static) {
+    std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error)
 }
 
 /// Returns the failure for an error of a connection.
 pub(super) fn failure_from(error: &(dyn Error + 'static)) -> Failure {
-    let root = std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error);
+    let root = root_of(error);
     let io = root.downcast_ref::<io::Error>();
     let is_closed = |error: &hyper::Error| error.is_incomplete_message() || error.is_closed() || error.is_canceled();
     let cause = match io.map(io::Error::kind) {
@@ -208,10 +168,72 @@ pub(super) fn failure_from(error: &(dyn Error + 'static)) -> Failure {
         Some(io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe | io::ErrorKind::UnexpectedEof) => {
             cause::CONNECTION_CLOSED
         }
-        _ if error.downcast_ref().is_some_and(is_closed) => cause::CONNECTION_CLOSED,
+        _ if error.downcast_ref().is_some_and(is_closed) || root.downcast_ref().is_some_and(h2::Error::is_remote) => {
+            cause::CONNECTION_CLOSED
+        }
         _ => cause::OTHER,
     };
     let message = root.to_string();
     let hint = if message.contains("UnknownIssuer") { "; set tls.caBundle or tls.caBundleFrom" } else { "" };
     Failure::new(cause, message + hint)
+}
+
+/// Stream on a TCP socket.
+pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin + 'static {
+    fn socket(&self) -> &TcpStream;
+}
+
+impl Transport for TcpStream {
+    fn socket(&self) -> &TcpStream {
+        self
+    }
+}
+
+impl Transport for TlsStream<TcpStream> {
+    fn socket(&self) -> &TcpStream {
+        self.get_ref().0
+    }
+}
+
+/// Stream that reports a reset which followed the end of the data. A server answers so if a request arrives after it has closed the
+/// connection, and a plain read would only show the end.
+struct ResetAware<T>(T);
+
+impl<T: Transport> AsyncRead for ResetAware<T> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let room = buffer.remaining();
+        let result = ready!(Pin::new(&mut self.0).poll_read(context, buffer));
+        let reset = (buffer.remaining() == room).then(|| self.0.socket().take_error().ok().flatten()).flatten();
+        Poll::Ready(reset.map_or(result, Err))
+    }
+}
+
+impl<T: Transport> AsyncWrite for ResetAware<T> {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(context, data)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        data: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write_vectored(context, data)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.0.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_shutdown(context)
+    }
 }

@@ -1,16 +1,23 @@
 //! Built-in generator. It has an open model: each request starts at its planned time, however slowly the server responds.
 //!
-//! [`schedule`] plans the times, and [`request`] chooses and builds the requests. Each server has a [`pool`] of tasks that send them over
-//! a [`connection`].
+//! [`schedule`] plans the times, and [`request`] chooses and builds the requests. Each [`server`] has a [`pool`] of tasks, each of which
+//! performs one [`exchange`] at a time over a [`connection`].
 //!
 //! This folder may use the configuration and the recorder.
 
 mod connection;
+mod exchange;
+mod origin;
 mod pool;
 mod request;
+mod resolver;
 mod schedule;
+mod server;
 mod template;
 mod tls;
+
+#[cfg(test)]
+mod tests;
 
 use std::{
     rc::Rc,
@@ -24,13 +31,13 @@ use crate::{
     recorder::Recorder,
     stop::{GRACE_PERIOD, Stop, elapsed_before},
 };
-use connection::Server;
 use pool::{Job, Pool};
 use request::{Mix, Prepared};
 use schedule::Schedule;
+use server::Server;
 use soak_analysis::load::End;
 
-pub use request::check_request;
+pub use request::{RequestError, check_request};
 
 /// Time by which the timer can wake the generator late. It doesn't count as latency, because it says nothing about the server.
 const TIMER_SLACK: Duration = Duration::from_millis(2);
@@ -38,6 +45,8 @@ const TIMER_SLACK: Duration = Duration::from_millis(2);
 const LATE: Duration = Duration::from_millis(100);
 /// Maximum number of requests that are queued before responses are read again.
 const MAX_BATCH: usize = 256;
+/// Maximum time to wait for the proxy in the worker's pod.
+const PROXY_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Sends the requests of one worker, and waits for the last responses.
 pub(crate) async fn run(config: &Config, http: &Http, recorder: &Recorder, mut stop: Stop) -> Result<End, String> {
@@ -46,12 +55,20 @@ pub(crate) async fn run(config: &Config, http: &Http, recorder: &Recorder, mut s
     for request in &http.requests {
         let prepared =
             Prepared::new(request, http).map_err(|problem| format!("request {}: {problem}", request.name))?;
-        let known = pools.iter().find(|pool| pool.server.origin == prepared.origin).cloned();
+        let known = pools.iter().find(|pool| pool.server().origin == prepared.origin).cloned();
         let pool = match known {
             Some(pool) => pool,
-            None => pools.push_mut(Pool::new(Server::new(prepared.origin.clone(), http)?, http, recorder)).clone(),
+            None => pools
+                .push_mut(Pool::new(Server::new(prepared.origin.clone(), http, config.workers)?, http, recorder))
+                .clone(),
         };
         targets.push((Rc::new(prepared), pool));
+    }
+    if config.waits_for_proxy {
+        tokio::select! {
+            _ = timeout(PROXY_TIMEOUT, wait_for_connections(&pools)) => {}
+            () = stop.requested() => return Ok(End::Stopped),
+        }
     }
     recorder.start();
     let end = tokio::select! {
@@ -65,9 +82,20 @@ pub(crate) async fn run(config: &Config, http: &Http, recorder: &Recorder, mut s
     };
     let limit = if end == End::Stopped { GRACE_PERIOD } else { Duration::MAX };
     if timeout(limit, drain).await.is_err() {
-        recorder.update(|tick| tick.dropped += pools.iter().map(|pool| pool.unfinished()).sum::<u64>());
+        for pool in &pools {
+            pool.give_up().await;
+        }
     }
     Ok(end)
+}
+
+/// Waits until each server accepts a connection.
+async fn wait_for_connections(pools: &[Rc<Pool>]) {
+    for pool in pools {
+        while pool.server().dial().await.is_err() {
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
 }
 
 /// Queues each request of this worker when it is due. Returns at the end of the duration.

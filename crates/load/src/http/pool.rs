@@ -8,17 +8,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use http_body_util::BodyExt;
-use hyper::body::Incoming;
-use memchr::memmem::Finder;
 use tokio::{
     sync::Notify,
+    task::JoinSet,
     time::{Sleep, sleep},
 };
 
 use super::{
-    connection::{Connection, Server, failure_from},
+    exchange::{Client, Success},
     request::Prepared,
+    server::Server,
 };
 use crate::{
     config::Http,
@@ -40,29 +39,41 @@ pub(super) struct Job {
 
 /// Requests to one server.
 pub(super) struct Pool {
-    pub server: Server,
+    client: Client,
     recorder: Recorder,
     timeout: Duration,
     max_tasks: usize,
     waiting: RefCell<VecDeque<Job>>,
     has_job: Notify,
     tasks: Cell<usize>,
+    handles: RefCell<JoinSet<()>>,
     /// Number of tasks that are sending a request.
     busy: Cell<usize>,
 }
 
 impl Pool {
-    pub fn new(server: Server, http: &Http, recorder: &Recorder) -> Rc<Self> {
+    pub fn new(server: Rc<Server>, http: &Http, recorder: &Recorder) -> Rc<Self> {
         Rc::new(Self {
-            server,
+            client: Client::new(server, recorder),
             recorder: recorder.clone(),
             timeout: http.timeout,
             max_tasks: http.max_in_flight as usize,
             waiting: RefCell::default(),
             has_job: Notify::new(),
             tasks: Cell::new(0),
+            handles: RefCell::default(),
             busy: Cell::new(0),
         })
+    }
+
+    pub fn server(&self) -> &Server {
+        &self.client.server
+    }
+
+    /// Ends all requests. Those in flight count as timeouts, and those that wait as dropped.
+    pub async fn give_up(&self) {
+        self.recorder.update(|tick| tick.dropped += self.waiting.take().len() as u64);
+        self.handles.take().shutdown().await;
     }
 
     /// Returns the number of requests that wait or are in flight.
@@ -79,7 +90,9 @@ impl Pool {
         waiting.push_back(job);
         if waiting.len() + self.busy.get() > self.tasks.get() && self.tasks.get() < self.max_tasks {
             self.tasks.update(|tasks| tasks + 1);
-            tokio::task::spawn_local(self.clone().work());
+            let mut handles = self.handles.borrow_mut();
+            while handles.try_join_next().is_some() {}
+            handles.spawn_local(self.clone().work());
         } else {
             // The task that has waited least gets the request, so that the tasks of a past stall run out of work and end.
             self.has_job.notify_last();
@@ -88,29 +101,26 @@ impl Pool {
 
     /// Sends requests until the task has had none for the lifetime of a connection.
     async fn work(self: Rc<Self>) {
-        let mut connection = None;
         // Moving a timer to a later time costs much less than a new timer for each request.
-        let (mut idle, mut timeout) = (pin!(sleep(self.server.lifetime)), pin!(sleep(self.timeout)));
+        let (mut idle, mut timeout) = (pin!(sleep(self.server().lifetime)), pin!(sleep(self.timeout)));
         while let Some(job) = self.next_job(idle.as_mut()).await {
             let deadline = job.start + self.timeout;
             if deadline <= Instant::now() {
                 self.recorder.update(|tick| tick.dropped += 1);
                 continue;
             }
-            self.busy.update(|busy| busy + 1);
-            self.recorder.update(|tick| tick.started += 1);
             timeout.as_mut().reset(deadline.into());
-            let result = tokio::select! {
+            let mut flight = Flight::start(&self, &job);
+            tokio::select! {
                 biased;
-                result = self.send(&job, &mut connection) => result,
-                () = &mut timeout => Err(Failure::new(cause::TIMEOUT, format!("no response within {:?}", self.timeout))),
-            };
-            let now = Instant::now();
-            self.recorder.record(&job.request.name, now - job.start, result.err().as_ref());
-            self.busy.update(|busy| busy - 1);
-            idle.as_mut().reset((now + self.server.lifetime).into());
+                result = self.client.send(&job.request, job.number) => flight.result = Some(result),
+                () = &mut timeout => {}
+            }
+            drop(flight);
+            idle.as_mut().reset((Instant::now() + self.server().lifetime).into());
         }
         self.tasks.update(|tasks| tasks - 1);
+        self.server().close_expired();
     }
 
     async fn next_job(&self, mut idle: Pin<&mut Sleep>) -> Option<Job> {
@@ -126,47 +136,42 @@ impl Pool {
             }
         }
     }
+}
 
-    /// Sends a request and reads its response. `idle` has a connection afterward only if it can be used again.
-    async fn send(&self, job: &Job, idle: &mut Option<Connection>) -> Result<(), Failure> {
-        let (request, seed) = (&*job.request, fastrand::u64(..));
-        let mut reused = idle.take().filter(|connection| connection.is_usable_at(job.start));
-        let (connection, response) = loop {
-            let (mut connection, is_new) = match reused.take() {
-                Some(connection) => (connection, false),
-                None => Box::pin(self.server.connect()).await?,
-            };
-            match connection.send(request.build(job.number, seed)).await {
-                Ok(response) => break (connection, response),
-                // A server can close an idle connection at any time. Like browsers, try a new one if that is safe (RFC 9112, 9.3.1).
-                Err((_, was_sent)) if !is_new && (!was_sent || request.method.is_idempotent()) => {
-                    self.server.forget(&connection).await;
-                }
-                Err((error, _)) => return Err(failure_from(&error)),
-            }
-        };
-        let status = response.status();
-        let has_text = read_body(response.into_body(), request.body_contains.as_ref()).await;
-        let has_text = has_text.map_err(|error| failure_from(&error))?;
-        *idle = Some(connection);
-        if !request.expects(status) {
-            return Err(Failure::new(cause::status(status.as_u16()), format!("unexpected status {status}")));
-        }
-        has_text
-            .then_some(())
-            .ok_or_else(|| Failure::new(cause::UNEXPECTED_RESPONSE, "the body lacks the string in bodyContains"))
+/// Request in flight. Dropping it records the request, so that none is lost.
+struct Flight<'a> {
+    pool: &'a Pool,
+    job: &'a Job,
+    /// Unset until the request has ended.
+    result: Option<Result<Success, Failure>>,
+}
+
+impl<'a> Flight<'a> {
+    fn start(pool: &'a Pool, job: &'a Job) -> Self {
+        pool.busy.update(|busy| busy + 1);
+        pool.recorder.update(|tick| tick.started += 1);
+        Self { pool, job, result: None }
     }
 }
 
-/// Reads a body without keeping it. Returns whether it contains the text, if there is one.
-async fn read_body(mut body: Incoming, mut missing: Option<&Finder<'static>>) -> hyper::Result<bool> {
-    let mut window = Vec::new();
-    while let Some(frame) = body.frame().await {
-        if let (Some(text), Some(data)) = (missing, frame?.data_ref()) {
-            window.drain(..window.len().saturating_sub(text.needle().len()));
-            window.extend_from_slice(data);
-            missing = missing.filter(|_| text.find(&window).is_none());
+impl Drop for Flight<'_> {
+    fn drop(&mut self) {
+        let Self { pool, job, result } = self;
+        let latency = job.start.elapsed();
+        let result = result.take().unwrap_or_else(|| {
+            let waited =
+                Some(pool.timeout).filter(|it| *it <= latency).unwrap_or(Duration::from_secs(latency.as_secs()));
+            Err(if pool.server().resolver.is_pending() {
+                let host = &pool.server().origin.host;
+                Failure::new(cause::DNS, format!("failed to resolve {host}: no answer within {waited:?}"))
+            } else {
+                Failure::new(cause::TIMEOUT, format!("no response within {waited:?}"))
+            })
+        });
+        pool.recorder.record(&job.request.name, latency, result.as_ref().err());
+        if result == Ok(Success::Redirect) {
+            pool.recorder.mark_redirect(&job.request.name);
         }
+        pool.busy.update(|busy| busy - 1);
     }
-    Ok(missing.is_none())
 }

@@ -8,7 +8,7 @@ use http_body_util::Full;
 use hyper::body::Bytes;
 use memchr::memmem::Finder;
 
-use super::{connection::Origin, template::Template};
+use super::{origin::Origin, template::Template};
 use crate::config::{Auth, Http, Request, Text, Variable};
 
 /// Order of the requests by smooth weighted round-robin, so that even a short load has the requested mix.
@@ -35,6 +35,26 @@ impl Mix {
     }
 }
 
+/// Invalid field of a request.
+#[derive(Debug, thiserror::Error)]
+#[error("{field}: {problem}")]
+pub struct RequestError {
+    pub field: &'static str,
+    pub problem: String,
+}
+
+impl RequestError {
+    fn new(field: &'static str, problem: impl Into<String>) -> Self {
+        Self { field, problem: problem.into() }
+    }
+}
+
+impl From<RequestError> for String {
+    fn from(error: RequestError) -> Self {
+        error.to_string()
+    }
+}
+
 /// Part of a request that can contain variables.
 enum Part<T> {
     Constant(T),
@@ -56,7 +76,9 @@ pub(super) struct Prepared {
 
 impl Prepared {
     pub fn new(request: &Request, http: &Http) -> Result<Self, String> {
-        let mut prepared = Self::parse(request, &http.variables, http.is_http2)?;
+        let host = request.headers.iter().rfind(|(name, _)| name.eq_ignore_ascii_case(header::HOST.as_str()));
+        let host = host.map(|(_, value)| value.read()).transpose()?;
+        let mut prepared = Self::parse(request, &http.variables, http.is_http2, host)?;
         if let Some(auth) = &http.auth {
             let value = match auth {
                 Auth::Bearer(token) => format!("Bearer {}", token.read()?),
@@ -66,29 +88,50 @@ impl Prepared {
             };
             prepared.set_header(header::AUTHORIZATION.as_str(), &value)?;
         }
-        request.headers.iter().try_for_each(|(name, value)| prepared.set_header(name, &value.read()?))?;
+        for (name, value) in &request.headers {
+            prepared.set_header(name, &value.read()?)?;
+        }
+        if http.is_http2 {
+            prepared.headers.remove(header::HOST);
+        }
         Ok(prepared)
     }
 
-    fn parse(request: &Request, variables: &BTreeMap<String, Variable>, is_http2: bool) -> Result<Self, String> {
+    /// Parses a request without its headers. `host` is the value of the header `Host`.
+    fn parse(
+        request: &Request,
+        variables: &BTreeMap<String, Variable>,
+        is_http2: bool,
+        host: Option<String>,
+    ) -> Result<Self, RequestError> {
         let Request { name, weight: _, method, url, headers: _, body, expected_status, body_contains } = request;
-        let (origin, path) = Origin::parse(url).map_err(|problem| format!("url: {problem}"))?;
+        let (origin, path) = Origin::parse(url).map_err(|problem| RequestError::new("url", problem))?;
         let mut headers = HeaderMap::from_iter([(header::USER_AGENT, HeaderValue::from_static("soak-operator"))]);
         // HTTP/2 has the server in the URI of the request, and HTTP/1.1 in a header.
-        let target = if is_http2 { format!("{origin}{path}") } else { path };
+        let named = Origin { authority: host.unwrap_or_else(|| origin.authority.clone()), ..origin.clone() };
+        let target = if is_http2 { format!("{named}{path}") } else { path };
         if !is_http2 {
             headers.extend(HeaderValue::from_str(&origin.authority).map(|host| (header::HOST, host)));
         }
-        let uri = Template::parse(&target, variables).map_err(|problem| format!("url: {problem}"))?;
-        let example = uri.render(0, 0, true).parse().map_err(|_| "url: must have no spaces; write them as %20")?;
+        let uri = Template::parse(&target, variables).map_err(|problem| RequestError::new("url", problem))?;
+        let example = uri
+            .render(0, 0, true)
+            .parse()
+            .map_err(|_| RequestError::new("url", "must have no spaces; write them as %20"))?;
         if body.trim_start().starts_with(['{', '[']) {
             headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         }
-        let template = Template::parse(body, variables).map_err(|problem| format!("body: {problem}"))?;
+        // Some servers answer 411 without it.
+        if body.is_empty() && ["POST", "PUT", "PATCH"].contains(&method.as_str()) {
+            headers.insert(header::CONTENT_LENGTH, HeaderValue::from_static("0"));
+        }
+        let template = Template::parse(body, variables).map_err(|problem| RequestError::new("body", problem))?;
         Ok(Self {
             name: name.clone(),
             origin,
-            method: method.parse().map_err(|_| "method: must be an HTTP method such as GET or POST")?,
+            method: method
+                .parse()
+                .map_err(|_| RequestError::new("method", "must be an HTTP method such as GET or POST"))?,
             body_contains: body_contains.as_ref().map(|text| Finder::new(text).into_owned()),
             uri: if uri.is_constant() { Part::Constant(example) } else { Part::Varying(uri) },
             headers,
@@ -97,11 +140,11 @@ impl Prepared {
         })
     }
 
-    fn set_header(&mut self, name: &str, value: &str) -> Result<(), String> {
-        let parsed =
-            HeaderName::try_from(name).map_err(|_| format!("headers: `{name}` must be the name of a header"))?;
-        let value =
-            HeaderValue::from_str(value).map_err(|_| format!("headers: the value of {name} must be a single line"))?;
+    fn set_header(&mut self, name: &str, value: &str) -> Result<(), RequestError> {
+        let parsed = HeaderName::try_from(name)
+            .map_err(|_| RequestError::new("headers", format!("`{name}` must be the name of a header")))?;
+        let value = HeaderValue::from_str(value)
+            .map_err(|_| RequestError::new("headers", format!("the value of {name} must be a single line")))?;
         self.headers.insert(parsed, value);
         Ok(())
     }
@@ -122,6 +165,10 @@ impl Prepared {
         request
     }
 
+    pub fn is_unlisted_redirect(&self, status: StatusCode) -> bool {
+        self.expected_status.is_empty() && status.is_redirection() && status != StatusCode::NOT_MODIFIED
+    }
+
     pub fn expects(&self, status: StatusCode) -> bool {
         let status = status.as_u16();
         if self.expected_status.is_empty() { status < 400 } else { self.expected_status.contains(&status) }
@@ -132,9 +179,9 @@ impl Prepared {
 ///
 /// # Errors
 ///
-/// Returns an error that starts with the name of the invalid field.
-pub fn check_request(request: &Request, variables: &BTreeMap<String, Variable>) -> Result<(), String> {
-    let mut prepared = Prepared::parse(request, variables, false)?;
+/// Returns the first invalid field.
+pub fn check_request(request: &Request, variables: &BTreeMap<String, Variable>) -> Result<(), RequestError> {
+    let mut prepared = Prepared::parse(request, variables, false, None)?;
     request.headers.iter().try_for_each(|(name, value)| match value {
         Text::Value(value) => prepared.set_header(name, value),
         Text::Env(_) => prepared.set_header(name, ""),
@@ -164,7 +211,7 @@ mod tests {
             ("http://user:password@shop/", "auth"),
         ] {
             let request = Request { url: url.into(), method: "GET".into(), ..Request::default() };
-            let error = check_request(&request, &variables).unwrap_err();
+            let error = check_request(&request, &variables).unwrap_err().to_string();
             assert!(error.starts_with("url: ") && error.contains(expected), "{url}: {error}");
         }
     }

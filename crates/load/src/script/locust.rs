@@ -1,18 +1,17 @@
 //! Adapter for Locust. A second locustfile prints each request. Each worker runs its own Locust, so no connections between pods are needed.
 
-use std::{fs, time::Duration};
+use std::{borrow::Cow, env, fs, time::Duration};
 
+use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 
-use super::{
-    Tool,
-    names::{SCRIPT, request_name},
-};
+use super::{LogLine, Samples, Tool, names::request_name};
 use crate::{
     config::{self, Config},
-    recorder::{Failure, Recorder},
+    recorder::Failure,
+    stop::elapsed_before,
 };
-use soak_analysis::load::cause;
+use soak_analysis::load::{Warning, cause};
 
 const PLUGIN: &str = include_str!("soak_plugin.py");
 
@@ -31,62 +30,142 @@ const CAUSES: [(&str, &str); 11] = [
     ("CatchResponseError", cause::UNEXPECTED_RESPONSE),
 ];
 
+/// Methods that are part of the name of a request, so that a broken POST doesn't hide behind the GET of the same path.
+const NAMED_METHODS: [&str; 6] = ["POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"];
+
 pub(crate) struct Locust {
     program: String,
     arguments: Vec<String>,
+    settings: Settings,
+    /// Request names that checks read.
+    checked_names: Vec<String>,
+}
+
+/// Settings of the plugin.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Settings {
+    worker: u32,
+    workers: u32,
+    /// This worker's part of the users, for a shape that isn't shared.
+    own_users: u32,
+    shares_shape: bool,
+    is_judged: bool,
+    /// Time for which the load had run before this worker started.
+    elapsed_seconds: f64,
+}
+
+/// Line that the plugin prints.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
+enum Message {
+    Started {
+        has_shape: bool,
+    },
+    Request {
+        method: String,
+        name: String,
+        milliseconds: f64,
+        status: u16,
+        error: Option<String>,
+    },
+    Exception(String),
+    /// No user runs a task.
+    Idle,
 }
 
 impl Locust {
     pub fn new(config: &Config, locust: &config::Locust) -> Result<Self, String> {
-        let config::Locust { script, users, spawn_rate, host, directory } = locust;
-        let plugin = directory.join("soak_plugin.py");
+        let config::Locust { script, users, spawn_rate, host, shares_shape } = locust;
+        let plugin = config.directory.clone().unwrap_or_else(env::temp_dir).join("soak_plugin.py");
         fs::write(&plugin, PLUGIN).map_err(|error| format!("failed to write {}: {error}", plugin.display()))?;
         let mut arguments = vec![
             format!("--locustfile={},{}", plugin.display(), script.path),
-            format!("--users={}", config.part_of(*users)),
-            format!("--spawn-rate={}", f64::from(*spawn_rate) / f64::from(config.workers)),
+            format!("--users={users}"),
+            format!("--spawn-rate={spawn_rate}"),
         ];
-        // Failed requests must not look like a failed script, and running tasks must finish, so that each request is counted.
-        let fixed = ["--headless", "--only-summary", "--exit-code-on-error=0", "--stop-timeout=10"];
-        arguments.extend(fixed.map(String::from));
+        // Running tasks must finish, so that each request is counted.
+        arguments.extend(["--headless", "--only-summary", "--stop-timeout=10"].map(String::from));
+        arguments.extend(config.is_judged.then(|| "--exit-code-on-error=0".into()));
         arguments.extend(host.iter().map(|host| format!("--host={host}")).chain(script.args.iter().cloned()));
-        Ok(Self { program: script.program.clone(), arguments })
+        let settings = Settings {
+            worker: config.worker,
+            workers: config.workers,
+            own_users: config.part_of(*users),
+            shares_shape: *shares_shape,
+            is_judged: config.is_judged,
+            elapsed_seconds: if config.repeats { 0.0 } else { elapsed_before(config).as_secs_f64() },
+        };
+        Ok(Self { program: script.program.clone(), arguments, settings, checked_names: config.names.clone() })
+    }
+
+    /// Returns the name of a request. A check that reads a path keeps all its methods.
+    fn name<'a>(&self, method: &str, name: &'a str) -> Cow<'a, str> {
+        let name = request_name(name);
+        let has_method = name.starts_with('/') && NAMED_METHODS.contains(&method);
+        if has_method && !self.checked_names.iter().any(|it| *it == name) {
+            format!("{method} {name}").into()
+        } else {
+            name
+        }
     }
 }
 
 impl Tool for Locust {
     const NAME: &str = "locust";
+    const STOPPED_CODE: Option<i32> = None;
 
     fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
         command.args(&self.arguments);
+        command.env("SOAK_LOCUST_SETTINGS", serde_json::to_string(&self.settings).unwrap_or_default());
         command
     }
 
-    fn read_sample(&self, line: &[u8], recorder: &Recorder) {
-        recorder.start();
-        let Ok((name, milliseconds, status, error)) =
-            serde_json::from_slice::<(Option<String>, f64, u16, Option<String>)>(line)
-        else {
-            return;
-        };
-        let failure = error.map(|error| {
-            let cause = match CAUSES.iter().find(|(text, _)| error.contains(text)) {
-                _ if name.is_none() => cause::EXCEPTION.into(),
-                _ if status >= 400 => cause::status(status),
-                found => found.map_or(cause::OTHER, |(_, cause)| cause).into(),
-            };
-            Failure { cause, message: error }
-        });
-        let latency = Duration::try_from_secs_f64(milliseconds / 1e3).unwrap_or_default();
-        recorder.update(|tick| tick.started += 1);
-        recorder.record(&request_name(name.as_deref().unwrap_or(SCRIPT)), latency, failure.as_ref());
+    fn read_sample(&self, line: &[u8], samples: &Samples<'_>) {
+        let Ok(message) = serde_json::from_slice(line) else { return };
+        let count = || samples.recorder.update(|tick| tick.started += 1);
+        match message {
+            Message::Started { has_shape } if has_shape && self.settings.workers > 1 && !self.settings.shares_shape => {
+                samples.recorder.warn(Warning::MultipliedShape);
+            }
+            Message::Started { .. } => {}
+            Message::Idle => samples.idle(),
+            Message::Exception(message) => {
+                count();
+                samples.exception(&message);
+            }
+            Message::Request { method, name, milliseconds, status, error } => {
+                let failure = error.map(|error| {
+                    let cause = match CAUSES.iter().find(|(text, _)| error.contains(text)) {
+                        _ if status >= 400 => cause::status(status),
+                        found => found.map_or(cause::OTHER, |(_, cause)| cause).into(),
+                    };
+                    Failure { cause, message: error }
+                });
+                count();
+                let latency = Duration::try_from_secs_f64(milliseconds / 1e3).unwrap_or_default();
+                samples.request(&self.name(&method, &name), latency, failure.as_ref());
+            }
+        }
     }
 
-    /// Returns each line that is not a notice or a row of the summary, because Python prints the cause of an exit last.
-    fn read_error(&self, line: &str, _recorder: &Recorder) -> Option<String> {
+    /// Python prints the cause of an exit last, so each line is a detail unless it is a notice or a row of the summary.
+    fn read_log(&self, line: &str) -> LogLine {
+        let is_figure =
+            |word: &str| word.trim_end_matches('%').parse::<f64>().is_ok() || ["N/A", "#", "reqs"].contains(&word);
+        let is_row = line.split_whitespace().rev().take(5).all(is_figure) || line.contains('|');
         let is_noise =
-            line.is_empty() || line.contains("/INFO/") || line.contains('|') || line.starts_with("Aggregated");
-        (!is_noise).then(|| line.to_owned())
+            is_row || ["/INFO/", "/WARNING/", "Response time percentiles"].iter().any(|part| line.contains(part));
+        match ["/ERROR/", "/CRITICAL/"].iter().find_map(|level| line.split_once(level)?.1.split_once(": ")) {
+            Some((_logger, message)) => LogLine::Error(message.trim_end_matches(':').to_owned()),
+            None if is_noise => LogLine::Plain,
+            None => LogLine::Detail(line.split_whitespace().collect::<Vec<_>>().join(" ")),
+        }
+    }
+
+    fn hint(&self, samples: &Samples<'_>) -> &'static str {
+        let applies = !self.settings.is_judged && samples.recorder.has_failures();
+        if applies { "; without a check that reads the load, one failed request fails Locust" } else { "" }
     }
 }

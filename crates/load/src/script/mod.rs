@@ -5,13 +5,17 @@
 //!
 //! This folder may use the configuration and the recorder.
 
+pub(crate) mod environment;
 mod k6;
 mod locust;
 mod log;
 mod names;
+mod samples;
 
 use std::{
     io,
+    os::unix::process::ExitStatusExt,
+    pin::{Pin, pin},
     process::{ExitStatus, Stdio},
     time::{Duration, Instant},
 };
@@ -24,12 +28,13 @@ use tokio::{
 };
 
 use crate::{
-    config::{self, Config, Generator},
+    config::Config,
     recorder::Recorder,
     stop::{GRACE_PERIOD, Stop, elapsed_before},
 };
-use log::Log;
-use soak_analysis::load::{End, Tick};
+use log::{Explanation, Log, LogLine};
+use samples::Samples;
+use soak_analysis::load::{End, Warning};
 
 pub(crate) use k6::K6;
 pub(crate) use locust::Locust;
@@ -43,77 +48,38 @@ const MAX_LINE: u64 = 64 << 10;
 pub(crate) trait Tool {
     /// Name of the program in messages.
     const NAME: &str;
+    /// Exit code with which the program answers the signal to stop, whatever else has happened.
+    const STOPPED_CODE: Option<i32>;
 
     fn command(&self) -> Command;
 
     /// Records a line of stdout.
-    fn read_sample(&self, line: &[u8], recorder: &Recorder);
+    fn read_sample(&self, line: &[u8], samples: &Samples<'_>);
 
-    /// Returns the error in a line of stderr, if it has one. Records it if it has interrupted an iteration of the script.
-    fn read_error(&self, line: &str, recorder: &Recorder) -> Option<String>;
+    /// Returns the meaning of a line of stderr.
+    fn read_log(&self, line: &str) -> LogLine;
+
+    /// Returns the end of the message about a failed script.
+    fn hint(&self, _samples: &Samples<'_>) -> &'static str {
+        ""
+    }
 }
 
-/// Checks that the script of a generator exists. The tools would report a missing ConfigMap in a way that is hard to understand.
-pub(crate) fn check_exists(generator: &Generator) -> Result<(), String> {
-    let (Generator::K6(config::K6 { script, .. }) | Generator::Locust(config::Locust { script, .. })) = generator
-    else {
-        return Ok(());
-    };
-    let problem = |error| {
-        format!("failed to find the script {}: {error}; check the name and key in scriptFrom, or path", script.path)
-    };
-    std::fs::metadata(&script.path).map(drop).map_err(problem)
-}
-
-/// Runs a script until the load ends.
+/// Runs a script until the load ends, or until the script fails.
 pub(crate) async fn run<T: Tool>(config: &Config, tool: T, recorder: &Recorder, mut stop: Stop) -> Result<End, String> {
-    let mut ending = std::pin::pin!(async {
+    let mut ending = pin!(async {
         tokio::select! {
             () = stop.requested() => End::Stopped,
             () = end_of_duration(config, recorder) => End::Finished,
         }
     });
-    let (mut log, mut has_worked) = (Log::default(), config.has_worked);
+    let mut log = Log::default();
     loop {
         let started = Instant::now();
-        let mut child = tool
-            .command()
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn();
-        let child = child.as_mut().map_err(|error| failed_to_start(T::NAME, error))?;
-        let pid = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?));
-        let (stdout, stderr, mut error) = (child.stdout.take(), child.stderr.take(), None);
-        let status = {
-            let mut exit = std::pin::pin!(async {
-                let samples = for_each_line(stdout, |line| tool.read_sample(line, recorder));
-                let messages = for_each_line(stderr, |line| {
-                    let line = String::from_utf8_lossy(line);
-                    log.write(&line);
-                    error = tool.read_error(line.trim(), recorder).or(error.take());
-                });
-                tokio::join!(samples, messages, child.wait()).2
-            });
-            tokio::select! {
-                status = &mut exit => status,
-                end = &mut ending => {
-                    // If the signal fails or has no effect, dropping the child kills it.
-                    let _ = pid.map(|pid| kill_process(pid, Signal::TERM));
-                    let _ = timeout(GRACE_PERIOD, exit).await;
-                    return Ok(end);
-                }
-            }
-        };
-        match describe_failure(T::NAME, status, error) {
-            Some(message) if !config.repeats || !has_worked => return Err(message),
-            Some(message) => recorder.update(|tick| {
-                tick.is_down = true;
-                tick.error = Some(Tick::cut_message(&message));
-            }),
-            None if config.repeats => has_worked = true,
-            None => return Ok(End::Finished),
+        match run_once(&tool, recorder, &mut log, ending.as_mut()).await? {
+            Some(end) => return Ok(end),
+            None if !config.repeats => return Ok(End::Finished),
+            None => {}
         }
         tokio::select! {
             () = sleep_until((started + RESTART_INTERVAL).into()) => {}
@@ -122,7 +88,64 @@ pub(crate) async fn run<T: Tool>(config: &Config, tool: T, recorder: &Recorder, 
     }
 }
 
-/// Waits until the duration of the load has passed. It starts with the first sample, because Python takes seconds to start.
+/// Runs a script once. Returns the end of the load if that has stopped the script.
+async fn run_once<T: Tool>(
+    tool: &T,
+    recorder: &Recorder,
+    log: &mut Log,
+    ending: Pin<&mut impl Future<Output = End>>,
+) -> Result<Option<End>, String> {
+    let mut command = tool.command();
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+    let mut child = command.spawn().map_err(|error| failed_to_start(T::NAME, &error))?;
+    let pid = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?));
+    let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
+    let (samples, mut explanation) = (Samples::new(recorder), Explanation::default());
+    let (status, end) = {
+        let mut exit = pin!(async {
+            let output = for_each_line(stdout, |line| {
+                samples.start();
+                tool.read_sample(line, &samples);
+            });
+            let messages = for_each_line(stderr, |line| {
+                let line = String::from_utf8_lossy(line);
+                let meaning = tool.read_log(line.trim());
+                match &meaning {
+                    LogLine::Debug => return,
+                    LogLine::Started => return samples.start(),
+                    LogLine::Exception(message) => samples.exception(message),
+                    _ => {}
+                }
+                log.write(&line);
+                explanation.add(meaning);
+            });
+            tokio::join!(output, messages, child.wait()).2
+        });
+        tokio::select! {
+            status = &mut exit => (Some(status), None),
+            end = ending => {
+                // If the signal fails or has no effect, dropping the child kills it.
+                let _ = pid.map(|pid| kill_process(pid, Signal::TERM));
+                (timeout(GRACE_PERIOD, exit).await.ok(), Some(end))
+            }
+        }
+    };
+    samples.finish();
+    let status = status.transpose().map_err(|error| format!("failed to wait for {}: {error}", T::NAME))?;
+    let is_stopped = |status: &ExitStatus| {
+        let has_code = T::STOPPED_CODE.is_some_and(|code| status.code() == Some(code));
+        end.is_some() && (has_code || status.signal() == Some(Signal::TERM.as_raw()))
+    };
+    match status {
+        Some(status) if status.success() => return Ok(end),
+        Some(status) if !is_stopped(&status) => return Err(explanation.describe(T::NAME, status) + tool.hint(&samples)),
+        Some(_) => {}
+        None => recorder.warn(Warning::KilledAfterStop),
+    }
+    explanation.failure.map_or(Ok(end), |failure| Err(format!("{} failed: {failure}", T::NAME)))
+}
+
+/// Waits until the duration of the load has passed. It starts with the script, because Python takes seconds to start.
 async fn end_of_duration(config: &Config, recorder: &Recorder) {
     let Some(duration) = config.duration else { return std::future::pending().await };
     if config.origin.is_some() {
@@ -147,16 +170,4 @@ async fn for_each_line(pipe: Option<impl AsyncRead + Unpin>, mut handle: impl Fn
 
 fn failed_to_start(name: &str, error: &io::Error) -> String {
     format!("failed to start {name}: {error}; the image must have this program in its PATH")
-}
-
-fn describe_failure(name: &str, status: io::Result<ExitStatus>, error: Option<String>) -> Option<String> {
-    let error = error.map_or_else(String::new, |error| format!(": {error}"));
-    match status {
-        Ok(status) if status.success() => None,
-        Ok(status) => Some(match status.code() {
-            Some(code) => format!("{name} exited with code {code}{error}"),
-            None => format!("{name} was killed ({status}); it may need a higher memory limit in resources"),
-        }),
-        Err(error) => Some(format!("failed to wait for {name}: {error}")),
-    }
 }

@@ -2,9 +2,6 @@
 
 use std::borrow::Cow;
 
-/// Name under which exceptions of a script count as failed requests.
-pub(super) const SCRIPT: &str = "script";
-
 /// Returns the name of a request. A URL becomes its path, with `:id` in place of each number or identifier. Otherwise, each item of a shop
 /// would use up a name, and a token in a query would be stored.
 pub(super) fn request_name(name: &str) -> Cow<'_, str> {

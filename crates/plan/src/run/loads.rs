@@ -21,6 +21,10 @@ use soak_api::{
 
 const DEFAULT_MIN_SHARE: f64 = 0.99;
 const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Output of a fault with the number of requests that have failed because of it.
+pub const FAILED_REQUESTS: &str = "failedRequests";
+/// Output of a fault with the time until the last of these failures.
+pub const FAILING_SECONDS: &str = "failingSeconds";
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
 /// Parsed load of `spec.loads` or of a step.
@@ -66,7 +70,7 @@ impl LoadPlan {
             field: path.to_owned(),
             workers: spec.workers.unwrap_or(1),
             duration: duration.or(stages),
-            repeats: background || duration.is_some(),
+            repeats: background || duration.is_some() && !spec.shares_shape(),
             warm_up: spec.warm_up.unwrap_or_default(),
             min_share: percentage(&spec.min_share, "minShare")?.unwrap_or(DEFAULT_MIN_SHARE),
             stop_at_failure_rate: percentage(&spec.stop_at_failure_rate, "stopAtFailureRate")?,
@@ -122,7 +126,7 @@ impl LoadPlan {
             ),
             (locust.as_ref().is_some_and(|it| it.spawn_rate == Some(0)), "locust.spawnRate", "must be at least 1"),
             (
-                self.duration.is_none() && !background && k6.is_none(),
+                self.duration.is_none() && !background && k6.is_none() && !self.spec.shares_shape(),
                 "duration",
                 "is required, unless the step has background: true",
             ),
@@ -278,6 +282,34 @@ pub(super) fn check_names(plan: &Plan) -> Result<(), PlanError> {
 }
 
 impl Plan {
+    /// Returns whether a check or an expression reads the results of a load.
+    pub fn judges(&self, name: &str) -> bool {
+        let mut metrics = self.criteria.checks.iter().flat_map(|check| check.per.iter().chain([&check.metric]));
+        self.loads_in_expressions.contains(name)
+            || metrics.any(|metric| match &metric.source {
+                MetricSource::Load { load, .. } => load == name,
+                MetricSource::Output { step, name: output } => {
+                    MetricSource::selects(step, name) || [FAILED_REQUESTS, FAILING_SECONDS].contains(&output.as_str())
+                }
+                _ => false,
+            })
+    }
+
+    /// Returns a warning for each load that nothing judges. Only an inline script shows whether k6 has thresholds.
+    pub fn unjudged_loads(&self) -> impl Iterator<Item = PlanError> {
+        let can_have_thresholds = |load: &LoadPlan| {
+            load.spec.k6.as_ref().is_some_and(|k6| k6.script.script.as_ref().is_none_or(|it| it.contains("thresholds")))
+        };
+        self.loads.iter().filter(move |load| !self.judges(&load.name) && !can_have_thresholds(load)).map(|load| {
+            let limit = if load.spec.locust.is_some() { "any request fails" } else { "most of its requests fail" };
+            let problem = format!(
+                "nothing judges this load, so it fails the run if {limit}; add a check with the metric loads.{} and the statistic FailureRate",
+                load.name
+            );
+            PlanError::new(&load.field, problem)
+        })
+    }
+
     /// Returns the request names of a load that its spec or a check has. They never count as `other`.
     pub fn request_names<'a>(&'a self, load: &'a LoadPlan) -> BTreeSet<&'a str> {
         let metrics = self.criteria.checks.iter().flat_map(|check| check.per.iter().chain([&check.metric]));

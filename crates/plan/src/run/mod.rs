@@ -46,7 +46,7 @@ pub use checks::{AcceptedPlan, CheckPlan, LoadFigure, MetricPlan, MetricSource};
 pub use clusters::{ClusterPlan, ClusterPlans};
 pub use criteria::{CoveragePlan, CriteriaPlan};
 pub use for_each::StepItem;
-pub use loads::LoadPlan;
+pub use loads::{FAILED_REQUESTS, FAILING_SECONDS, LoadPlan};
 pub(super) use references::resolve_parameters;
 pub use step::{AssertionPlan, InjectionTiming, StepPlan};
 
@@ -121,6 +121,8 @@ pub struct Plan {
     pub memory: usize,
     /// Memory that the running monitors keep, in bytes.
     pub monitor_memory: usize,
+    /// Names of the loads whose results an expression reads.
+    loads_in_expressions: std::collections::BTreeSet<String>,
     cycle_timeout: Duration,
     setup_timeout: Duration,
     cleanup_timeout: Duration,
@@ -194,20 +196,20 @@ impl Plan {
         let criteria = CriteriaPlan::parse(spec, coverage, &phases, &loads, &mut monitors)?;
         notifications::check(notifications.as_ref(), &names)?;
         let evidence = evidence::parse(evidence.as_ref(), snapshots, &monitors, &clusters, &names)?;
-        let memory = tree_bytes(&serde_json::to_vec(spec).unwrap_or_default())
+        let loads_in_expressions = names.read_loads.take();
+        let memory = estimate_spec_memory(spec, &names)
             + copied_bytes
             + STEP_STATUS_BYTES * steps
             + CONCURRENT_STEP_BYTES * count_concurrent_steps(all.clone())
             + CHECK_BYTES * criteria.checks.len()
-            + LOAD_BYTES * loads.len()
-            + soak_expr::PARSED_FACTOR * names.expression_bytes()
-            + PARAMETER_COPIES * parameters.values().map(String::len).sum::<usize>();
+            + LOAD_BYTES * loads.len();
         clusters.check_steps(all.clone())?;
         if results.object_store.is_none() {
             step::check_no_artifacts(all.flat_map(|phase| &phase.steps))?;
         }
         clusters.check_monitors(&monitors)?;
         let plan = Self {
+            loads_in_expressions,
             cycle_timeout: cycle_timeout.unwrap_or_else(|| timeouts::of_section(DEFAULT_CYCLE_TIMEOUT, &phases)),
             setup_timeout: setup_timeout.unwrap_or_else(|| timeouts::of_section(DEFAULT_SETUP_TIMEOUT, &setup)),
             cleanup_timeout: cleanup_timeout.unwrap_or(DEFAULT_CLEANUP_TIMEOUT),
@@ -305,6 +307,13 @@ pub(super) fn check_template(spec: &SoakRunSpec, parameters: &BTreeMap<String, S
     parse_section(CLEANUP, &spec.cleanup, "spec.cleanup", true, &mut names)?;
     notifications::check(spec.notifications.as_ref(), &names)?;
     parse_monitors(&spec.monitors, &names).map(drop)
+}
+
+/// Returns the memory of a spec with its parsed expressions and its parameters, in bytes.
+fn estimate_spec_memory(spec: &SoakRunSpec, names: &references::KnownNames<'_>) -> usize {
+    tree_bytes(&serde_json::to_vec(spec).unwrap_or_default())
+        + soak_expr::PARSED_FACTOR * names.expression_bytes()
+        + PARAMETER_COPIES * names.parameters.values().map(String::len).sum::<usize>()
 }
 
 /// Returns the digest of all fields that must not change during a run attempt.

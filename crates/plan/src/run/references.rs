@@ -1,7 +1,7 @@
 //! Names to which expressions can refer.
 
 use std::{
-    cell::Cell,
+    cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
 };
 
@@ -54,6 +54,8 @@ pub(super) struct KnownNames<'a> {
     monitors: Option<&'a [Monitor]>,
     /// Names of all loads and `load` steps.
     loads: BTreeSet<String>,
+    /// Those of them that the expressions so far read.
+    pub(super) read_loads: RefCell<BTreeSet<String>>,
     pub(super) rules: FailureRules,
     steps: BTreeSet<String>,
     /// Steps of the setup, once it is parsed.
@@ -83,6 +85,7 @@ impl<'a> KnownNames<'a> {
             clusters,
             monitors,
             loads: super::loads::names(spec),
+            read_loads: RefCell::default(),
             rules: FailureRules::default(),
             steps,
             setup_steps: BTreeSet::new(),
@@ -248,6 +251,10 @@ impl<'a> KnownNames<'a> {
         for reference in references {
             check_field(reference, &FIXED_FIELDS, path)?;
             let Reference { variable, field, optional } = reference;
+            if ["loads", "steps"].contains(&variable) {
+                let is_read = |load: &&String| field.map_or(variable == "loads", |name| name == *load);
+                self.read_loads.borrow_mut().extend(self.loads.iter().filter(is_read).cloned());
+            }
             // Fields in `has()` and after `.?` can be missing.
             let Some(field) = field.filter(|_| !optional) else { continue };
             let (known, problem) = match (variable, self.clusters) {

@@ -1,7 +1,6 @@
 //! Runs a worker as a process, and merges its ticks.
 
 use std::{
-    collections::BTreeMap,
     fs,
     io::{BufRead, BufReader},
     process::{Command, Stdio},
@@ -12,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::Options;
 use soak_analysis::load::{Tally, Tick};
-use soak_load::config::{Config, Generator, Http, Request, Tls};
+use soak_load::config::{Config, Generator, Http};
 
 /// Results of a worker.
 #[derive(Default)]
@@ -24,18 +23,7 @@ pub struct Report {
 
 /// Returns the built-in generator with the defaults of a load.
 pub fn built_in(url: String, rate: u32) -> Generator {
-    Generator::Http(Box::new(Http {
-        rate,
-        stages: Vec::new(),
-        requests: vec![Request { name: "home".into(), weight: 1, method: "GET".into(), url, ..Request::default() }],
-        variables: BTreeMap::new(),
-        auth: None,
-        tls: Tls::default(),
-        is_http2: false,
-        timeout: Duration::from_secs(10),
-        max_in_flight: 1_000,
-        connection_lifetime: Duration::from_secs(30),
-    }))
+    Generator::Http(Box::new(Http::get(url, rate)))
 }
 
 /// Runs a worker until it ends, and passes each tick to `observe`.
@@ -45,17 +33,7 @@ pub fn run(
     duration: Option<Duration>,
     mut observe: impl FnMut(&Tick) -> Result<()>,
 ) -> Result<Report> {
-    let config = Config {
-        worker: 0,
-        workers: 1,
-        origin: None,
-        duration,
-        repeats: false,
-        has_worked: false,
-        names: Vec::new(),
-        deadline_file: None,
-        generator,
-    };
+    let config = Config::new(generator, duration);
     let path = options.directory.join("worker.json");
     fs::write(&path, serde_json::to_vec(&config)?)?;
     let mut child = Command::new(&options.operator).arg("load").arg(path).stdout(Stdio::piped()).spawn()?;

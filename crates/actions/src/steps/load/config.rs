@@ -1,6 +1,6 @@
 //! Converts the spec of a load to the configuration of its workers. Secret values become environment variables, which the kubelet reads.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
@@ -9,7 +9,9 @@ use soak_api::spec::{
     connection::{RequestHeader, ValueSource},
     load::{self, HttpLoad, LoadRequest, LoadSpec, Protocol},
 };
-use soak_load::config::{Auth, Generator, Http, K6, Locust, Request, Script, Text, Tls, Variable};
+use soak_load::config::{
+    Auth, DEFAULT_CONNECTION_LIFETIME, Generator, Http, K6, Locust, Request, Script, Text, Tls, Variable,
+};
 use soak_plan::run::LoadPlan;
 
 /// Directory of the volume with the worker's program, in the image of a script.
@@ -17,7 +19,6 @@ pub(super) const PROGRAM_DIRECTORY: &str = "/soak/bin";
 /// Directory of the ConfigMap or Secret with a script.
 pub(super) const SCRIPT_DIRECTORY: &str = "/soak/script";
 const DEFAULT_MAX_IN_FLIGHT: u32 = 1_000;
-const DEFAULT_CONNECTION_LIFETIME: Duration = Duration::from_secs(30);
 
 /// Environment variables and files that a configuration refers to.
 #[derive(Default)]
@@ -40,7 +41,7 @@ impl Inputs {
                 users: locust.users,
                 spawn_rate: locust.spawn_rate.unwrap_or(locust.users),
                 host: locust.host.clone(),
-                directory: PROGRAM_DIRECTORY.into(),
+                shares_shape: locust.share_shape,
             }),
             _ => return Err("http: exactly one of http, k6 and locust is required".into()),
         })

@@ -47,8 +47,10 @@ pub struct Assignment {
     pub index: u32,
     /// Start of the load, if another worker has started it.
     pub origin: Option<i64>,
-    /// Whether the load has worked before.
-    pub has_worked: bool,
+    /// Whether a check or an expression reads the results of the load.
+    pub is_judged: bool,
+    /// User that an earlier worker has found to own the script.
+    pub user: Option<u32>,
     /// Request names that checks read.
     pub names: Vec<String>,
 }
@@ -90,7 +92,10 @@ pub fn worker_manifest(
         origin: assignment.origin,
         duration: plan.duration.map(soak_api::Duration::as_std),
         repeats: plan.repeats,
-        has_worked: assignment.has_worked,
+        is_judged: assignment.is_judged,
+        can_change_user: !sets_user(&spec) && assignment.user.is_none(),
+        waits_for_proxy: spec.template.as_ref().is_some_and(|it| it["spec"]["containers"].get(1).is_some()),
+        directory: spec.script().map(|_| PROGRAM_DIRECTORY.into()),
         names: assignment.names.clone(),
         deadline_file: Some(format!("{FILES_PATH}/{DEADLINE_FILE}").into()),
         generator: inputs.generator(plan, &spec).map_err(invalid)?,
@@ -110,7 +115,7 @@ pub fn worker_manifest(
     ]);
     let selector: serde_json::Map<_, _> = labels.iter().map(|(key, value)| ((*key).to_owned(), json!(value))).collect();
     labels.push((label::WORKER, assignment.number.to_string()));
-    let mut template = default_template(&spec, image, &selector.into());
+    let mut template = default_template(&spec, image, &selector.into(), assignment.user.unwrap_or(SCRIPT_USER));
     if let Some(custom) = spec.template.clone() {
         template = manifest::merge_template(template, custom).map_err(invalid)?;
     }
@@ -162,7 +167,14 @@ fn keep_strings(original: &Value, rendered: &mut Value) {
     }
 }
 
-fn default_template(spec: &LoadSpec, operator_image: &str, selector: &Value) -> Value {
+/// Returns whether the template decides the user of the workers.
+fn sets_user(spec: &LoadSpec) -> bool {
+    // OpenShift assigns the user itself, and refuses others.
+    let has = |template: &Value, field| !template["spec"]["securityContext"][field].is_null();
+    spec.template.as_ref().is_some_and(|template| has(template, "runAsUser") || has(template, "runAsNonRoot"))
+}
+
+fn default_template(spec: &LoadSpec, operator_image: &str, selector: &Value, script_user: u32) -> Value {
     let resources = |memory, max_cpu, max_memory| {
         let default =
             json!({"requests": {"cpu": "100m", "memory": memory}, "limits": {"cpu": max_cpu, "memory": max_memory}});
@@ -190,12 +202,16 @@ fn default_template(spec: &LoadSpec, operator_image: &str, selector: &Value) -> 
         pod["initContainers"] =
             json!([container("soak-install", operator_image, json!([PROGRAM, "install", program]), resources)]);
         add_volumes(&mut pod, script);
-        // OpenShift assigns the user itself, and refuses others.
-        if spec.template.as_ref().is_none_or(|template| template["spec"]["securityContext"].is_null()) {
-            pod["securityContext"]["runAsUser"] = SCRIPT_USER.into();
+        if !sets_user(spec) {
+            pod["securityContext"]["runAsUser"] = script_user.into();
         }
     }
-    json!({"spec": pod})
+    // Requests fail until the proxy of a mesh is ready. Linkerd waits by default.
+    let annotations = json!({
+        "proxy.istio.io/config": r#"{"holdApplicationUntilProxyStarts": true}"#,
+        "kuma.io/wait-for-dataplane-ready": "true",
+    });
+    json!({"metadata": {"annotations": annotations}, "spec": pod})
 }
 
 /// Adds the volumes with the worker's program and with the script.

@@ -18,7 +18,7 @@ use crate::{
 /// Fields of a `load` step.
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct TimedLoad {
-    /// Time for which the load is sent. Required, unless the step runs in the background, has `stages`, or ends with its k6 script.
+    /// Time for which the load is sent. Required, unless the step runs in the background, has `stages`, or ends with its k6 script or its shared shape.
     pub duration: Option<Duration>,
     /// Requests and workers of the load.
     #[serde(flatten)]

@@ -173,9 +173,15 @@ fn is_caused_by_stop(plan: &StepPlan, failure: &Failure, step: &StepStatus) -> b
         // Jobs are stopped by their deadline as well, and can have failed before.
         None if runner == Runner::Pods => failure.reason == Reason::Timeout,
         // A stopped injection ends as aborted. The step fails if the fault was never injected, if another client ended the
-        // fault, or if the fault remains.
-        None => ![Reason::InjectionFailed, Reason::TargetModified, Reason::NotRecovered, Reason::LeftBehind]
-            .contains(&failure.reason),
+        // fault, or if the fault remains. A stopped load fails if its script does.
+        None => ![
+            Reason::LoadFailed,
+            Reason::InjectionFailed,
+            Reason::TargetModified,
+            Reason::NotRecovered,
+            Reason::LeftBehind,
+        ]
+        .contains(&failure.reason),
         // Pods are stopped by their deadline, so the pod reports a timeout.
         Some(code) if plan.accepts(code) => failure.reason == Reason::Timeout,
         // Other reasons mean that the pod was evicted, deleted or out of memory.

@@ -20,6 +20,8 @@ pub struct Worker {
     started_at: DateTime<Utc>,
     /// Time of the last tick, and what it says. A worker on a lost node says nothing.
     pub end: Option<(DateTime<Utc>, Option<End>)>,
+    /// Message with which the script fails when it is stopped.
+    pub failure_at_stop: Option<&'static str>,
     /// Whether the operator reads the log.
     pub(super) is_followed: bool,
     is_stopping: bool,
@@ -57,7 +59,7 @@ impl World {
         let load = status.loads.iter().find(has_worker).expect("the status is stored before a worker starts");
         let duration = self.plan().loads.iter().find(|plan| plan.name == load.name).unwrap().duration;
         let end = duration.map(|duration| (self.now + duration.as_chrono(), Some(End::Finished)));
-        let new = Worker { started_at: self.now, end, is_followed: true, is_stopping: false };
+        let new = Worker { started_at: self.now, end, failure_at_stop: None, is_followed: true, is_stopping: false };
         self.workers.entry(number).or_insert(new).is_followed = true;
     }
 
@@ -65,7 +67,8 @@ impl World {
         let (now, worker) = (self.now, self.workers.get_mut(&number).unwrap());
         if worker.end.as_ref().is_none_or(|(at, _)| *at > now) {
             let last_tick = i64::try_from(worker.ticks_until(now) + 1).unwrap();
-            worker.end = Some((worker.started_at + TimeDelta::seconds(last_tick), Some(End::Stopped)));
+            let end = worker.failure_at_stop.map_or(End::Stopped, |message| End::Failed(message.into()));
+            worker.end = Some((worker.started_at + TimeDelta::seconds(last_tick), Some(end)));
         }
         !std::mem::replace(&mut worker.is_stopping, true)
     }

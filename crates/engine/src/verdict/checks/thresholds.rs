@@ -20,10 +20,11 @@ pub(super) fn evaluate(status: &RunState) -> Vec<CheckResult> {
 
 fn judge(load: &LoadStatus, metric: &str, threshold: &Threshold, condition: &str) -> CheckResult {
     let samples = threshold.samples.requests;
-    let (outcome, value, result) = match threshold.judge(condition, load.totals.seconds(load.workers)) {
+    let (outcome, value, result) = match threshold.judge(condition, load.threshold_seconds()) {
         Ok(Judgment { value, is_met }) => {
             let outcome = if is_met { Outcome::Succeeded } else { Outcome::Failed };
-            (outcome, Some(value), format!("is {} ({samples} samples of all workers)", format::number(value)))
+            let text = value.map_or_else(|| "unknown".into(), format::number);
+            (outcome, value, format!("is {text} ({samples} samples of all workers)"))
         }
         Err(cause) => (
             Outcome::Inconclusive,
