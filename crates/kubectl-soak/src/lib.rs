@@ -1,6 +1,6 @@
 //! The kubectl plugin `kubectl soak` and the reports on runs.
 //!
-//! This crate may use `soak-plan`, `soak-store` and `soak-net`, but neither the engine nor the actions.
+//! This crate may use `soak-plan`, `soak-store`, `soak-net` and `soak-load`, but neither the engine nor the actions.
 
 mod access;
 mod cluster;

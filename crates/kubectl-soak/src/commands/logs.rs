@@ -269,6 +269,11 @@ fn format_recorded(run: &RunRecords, options: &LogOptions) -> Result<String, Str
             SectionKind::Setup => "setup".to_owned(),
             SectionKind::Cleanup => "cleanup".to_owned(),
         };
+        for load in section.loads.iter().filter(|load| is_selected(&load.name, options.step.as_deref())) {
+            if let Some(exception) = &load.last_exception {
+                let _ = write!(text, "==> {name}: last exception of load {} <==\n{exception}\n\n", load.name);
+            }
+        }
         text + &format_evidence(&name, &evidence::blocks(section.evidence.as_ref(), &section.monitors), options)
     };
     let is_requested = |section: &&CycleRecord| {

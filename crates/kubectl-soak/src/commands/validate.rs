@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use crate::{
     access::{self, Target},
     input::{
+        loads,
         manifest::Manifest,
         runs::{self, Templates, parse, plan_run},
         schema,
@@ -102,7 +103,7 @@ fn check(object: &Value, templates: &Templates) -> Vec<PlanError> {
     let object = &schema::with_defaults(object);
     let spec = &object["spec"];
     let result = match object["kind"].as_str().unwrap_or_default() {
-        "SoakRun" => plan_run(spec, templates).map(drop),
+        "SoakRun" => plan_run(spec, templates).and_then(|run| run.map_or(Ok(()), |(_, plan)| loads::check(&plan))),
         "FailureInjection" => {
             parse::<FailureInjectionSpec>(spec).and_then(|it| InjectionPlan::parse(&it, "").map(drop))
         }
@@ -128,7 +129,8 @@ fn warnings(object: &Value, templates: &Templates) -> Vec<PlanError> {
         fields.entry("serviceAccountName").or_insert_with(|| "default".into());
     }
     let plan = plan_run(&spec, templates).ok().flatten();
-    let all = plan.iter().flat_map(|(_, plan)| plan.criteria.warnings());
+    let all =
+        plan.iter().flat_map(|(_, plan)| plan.criteria.warnings().into_iter().cloned().chain(plan.unjudged_loads()));
     let thresholds = all.map(|it| PlanError::new(it.path.replacen("spec.", path, 1), &it.problem));
     let run = object.pointer(&format!("/{}", path.trim_end_matches('.').replace('.', "/"))).unwrap_or(&Value::Null);
     let faults = match object["kind"].as_str() {

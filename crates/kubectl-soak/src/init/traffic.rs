@@ -5,10 +5,13 @@ use k8s_openapi::{
     apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
 };
 use kube::ResourceExt;
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde::Serialize;
 
 use super::Workload;
 
+/// Characters that the path of a probe can have, but a URL can't.
+const UNSAFE_IN_URL: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
 /// Ports on which servers usually speak HTTP, and those for HTTPS.
 const HTTP_PORTS: [i32; 5] = [80, 3_000, 5_000, 8_000, 8_080];
 const HTTPS_PORTS: [i32; 2] = [443, 8_443];
@@ -68,7 +71,10 @@ impl Traffic {
         let path = request.and_then(|request| request.path.as_deref()).unwrap_or_default();
         let headers = request.into_iter().flat_map(|request| request.http_headers.iter().flatten());
         Some(Self {
-            url: format!("{scheme}://{name}:{number}/{}", path.trim_start_matches('/')),
+            url: format!(
+                "{scheme}://{name}:{number}/{}",
+                utf8_percent_encode(path.trim_start_matches('/'), UNSAFE_IN_URL)
+            ),
             service: name,
             is_https,
             headers: headers.map(|header| (header.name.clone(), header.value.clone())).collect(),

@@ -4,6 +4,7 @@ use super::{
     FailureGroup, FaultSummary, Report, RunRecords, failures,
     format::{self, count, counted},
 };
+use soak_analysis::load::cause;
 use soak_api::{
     Reason,
     checkpoint::{Cause, CheckResult, Evidence, Outcome, RunPhase, SectionKind},
@@ -172,7 +173,10 @@ fn describe_errors(load: &LoadRecord, share: f64, max: f64) -> String {
     };
     let cause = load.total.causes.iter().max_by_key(|(_, count)| **count);
     let cause = cause.map(|(cause, count)| {
-        format!(", {} {}", if *count == failures { "with" } else { "mostly with" }, text::cut(cause, 40))
+        let exception = load.last_exception.as_ref().filter(|_| cause == cause::EXCEPTION);
+        let exception = exception.map(|it| format!(" ({})", text::cut(it, 200))).unwrap_or_default();
+        let cause = text::cut(&cause::describe(cause), 40);
+        format!(", {} {cause}{exception}", if *count == failures { "with" } else { "mostly with" })
     });
     let [share, max] = [share, max].map(|share| format::value(share, "%"));
     format!(

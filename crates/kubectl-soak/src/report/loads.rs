@@ -74,6 +74,9 @@ pub(super) fn findings(report: &Report) -> Vec<String> {
                 problems.join(", ")
             ));
         }
+        if results.resent > 0 {
+            found.push(format!("The load {name} sent {} requests again that the server had not read.", results.resent));
+        }
         // Without all records, only the table of faults has complete counts. A failed check has its own.
         let needs_counts = report.stored as u64 >= report.cycles.completed.into()
             && !report.has_failed(&format!("loads.{name}"), Statistic::FailureRate);
@@ -115,7 +118,9 @@ pub(super) fn rows(load: &LoadRecord) -> Vec<(&str, [String; 8])> {
         let causes: Vec<String> = causes
             .iter()
             .take(13)
-            .map(|(cause, count)| format!("{count} {}", soak_api::text::cut_chars(cause, 40)))
+            .map(|(cause, count)| {
+                format!("{count} {}", soak_api::text::cut_chars(&soak_analysis::load::cause::describe(cause), 40))
+            })
             .collect();
         let [p50, p95, p99, max] = [p50_seconds, p95_seconds, p99_seconds, max_seconds].map(latency);
         [
