@@ -54,6 +54,8 @@ enum OfflineBenchmark {
     Search,
     /// Measure the accuracy and the cost of the workers of loads.
     Load(load::Options),
+    /// Compare the verdicts on scripts with those of k6 and Locust alone.
+    Fidelity(load::fidelity::Options),
     /// Measure how long a browser needs to open a report.
     Report {
         /// Path of Chromium.
@@ -114,6 +116,7 @@ async fn main() -> ExitCode {
         Arguments { offline: Some(OfflineBenchmark::Verdicts), .. } => Ok(verdicts::measure()),
         Arguments { offline: Some(OfflineBenchmark::Search), .. } => search::measure(),
         Arguments { offline: Some(OfflineBenchmark::Load(options)), .. } => load::measure(&options),
+        Arguments { offline: Some(OfflineBenchmark::Fidelity(options)), .. } => load::fidelity::measure(&options),
         Arguments { offline: Some(OfflineBenchmark::Report { chromium, directory }), .. } => {
             report::measure(&chromium, &directory)
         }

@@ -1,7 +1,7 @@
 //! `cargo xtask bench`: performance measurements of a release build (docs/development/performance.md).
 
 use std::{
-    fs,
+    env, fs,
     path::Path,
     process::{Command, Stdio},
     time::Instant,
@@ -14,19 +14,20 @@ use crate::{
     checks::suite,
     cluster,
     examples::{first_soak, manifests},
-    images::operator_image,
+    images::{load_images, operator_image},
     kubectl::Kubectl,
     long_run, operator, tools, workspace,
 };
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 17] = [
+const BENCHMARKS: [&str; 18] = [
     BUILD,
     ANALYSIS,
     VERDICTS,
     SEARCH,
     REPORT,
     LOAD,
+    FIDELITY,
     manifests::NAME,
     first_soak::NAME,
     long_run::NAME,
@@ -44,20 +45,22 @@ const VERDICTS: &str = "verdicts";
 const SEARCH: &str = "search";
 const REPORT: &str = "report";
 const LOAD: &str = "load";
+const FIDELITY: &str = "fidelity";
 const BUILD: &str = "build";
 const NEIGHBOR: &str = "neighbor";
 /// Benchmarks that use the development build.
-const WITHOUT_RELEASE: [&str; 6] = [BUILD, SEARCH, manifests::NAME, first_soak::NAME, long_run::NAME, NEIGHBOR];
+const WITHOUT_RELEASE: [&str; 7] =
+    [BUILD, SEARCH, FIDELITY, manifests::NAME, first_soak::NAME, long_run::NAME, NEIGHBOR];
 
 /// Returns whether a benchmark needs a cluster.
 fn needs_cluster(name: &str) -> bool {
-    ![BUILD, ANALYSIS, VERDICTS, SEARCH, REPORT, LOAD].contains(&name)
+    ![BUILD, ANALYSIS, VERDICTS, SEARCH, REPORT, LOAD, FIDELITY].contains(&name)
 }
 
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: build, analysis, verdicts, search, report, load, manifests, first-soak, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
     /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
     #[arg(long, default_value = "bench")]
@@ -150,6 +153,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             command.arg(SEARCH);
             return last_line(command);
         }
+        (FIDELITY, _) => return last_line(fidelity_command()?),
         (LOAD, _) => {
             let mut command = load_command(&workspace::target().join("dist/soak-operator"))?;
             command.arg("--compare-with").args([tools::path("vegeta")?, tools::oha()?, tools::debian("wrk")?]);
@@ -185,15 +189,31 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
     last_line(command)
 }
 
-/// Compares the counts and percentiles of a worker for development with exact ones.
+/// Compares the counts and percentiles of a worker for development with exact ones, and its verdicts with those of k6 and Locust.
 ///
 /// # Errors
 ///
 /// Returns an error if they differ.
 pub fn check_load_accuracy() -> Result<()> {
-    let missed = &last_line(load_command(&workspace::binary("soak-operator")?)?)?["missed"];
-    ensure!(*missed == json!([]), "wrong results: {missed}");
+    let mut fidelity = fidelity_command()?;
+    fidelity.arg("--quick");
+    for command in [load_command(&workspace::binary("soak-operator")?)?, fidelity] {
+        let missed = &last_line(command)?["missed"];
+        ensure!(*missed == json!([]), "wrong results: {missed}");
+    }
     Ok(())
+}
+
+fn fidelity_command() -> Result<Command> {
+    let (mut command, locust) = (Command::new(workspace::binary("soak-bench")?), load_images::locust_files()?);
+    command.arg(FIDELITY).arg("--operator").arg(workspace::binary("soak-operator")?);
+    command.arg("--directory").arg(workspace::target().join("bench-fidelity"));
+    let programs = [tools::k6()?.with_file_name(""), locust.join("usr/bin")];
+    let path = env::join_paths(programs.into_iter().chain(env::split_paths(&env::var("PATH")?)))?;
+    command.env("PATH", path).env("PYTHONPATH", locust.join("usr/lib/python3/dist-packages"));
+    // The images are built from these files.
+    command.env("PYTHONDONTWRITEBYTECODE", "1");
+    Ok(command)
 }
 
 fn load_command(operator: &Path) -> Result<Command> {

@@ -2,6 +2,7 @@
 
 mod accuracy;
 mod cost;
+pub mod fidelity;
 mod nginx;
 mod worker;
 

@@ -15,18 +15,25 @@ use anyhow::{Context, Result, ensure};
 pub struct Nginx {
     child: Child,
     address: SocketAddr,
+    tls_address: SocketAddr,
     log: PathBuf,
 }
 
 impl Nginx {
     pub fn start(program: &Path, directory: &Path) -> Result<Self> {
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let listeners = [TcpListener::bind("127.0.0.1:0")?, TcpListener::bind("127.0.0.1:0")?];
+        let (address, tls_address) = (listeners[0].local_addr()?, listeners[1].local_addr()?);
+        drop(listeners);
+        let certificate = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
+        fs::write(directory.join("server.pem"), certificate.cert.pem() + &certificate.signing_key.serialize_pem())?;
+        fs::write(directory.join("large"), "x".repeat(32_000))?;
         let temporary = ["client_body", "fastcgi", "proxy", "scgi", "uwsgi"].map(|it| format!("{it}_temp_path {it};"));
         let config = format!(
             "daemon off; master_process off; pid pid; events {{ worker_connections 4096; }}
             http {{
                 {} log_format dot '.'; access_log access.log dot; keepalive_requests 100000000;
                 server {{ listen {address} backlog=4096; return 200 ok; }}
+                server {{ listen {tls_address} ssl; ssl_certificate server.pem; ssl_certificate_key server.pem; root .; }}
             }}",
             temporary.concat()
         );
@@ -35,7 +42,7 @@ impl Nginx {
         fs::write(&log, "")?;
         let mut command = Command::new(program);
         command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(directory).stdin(Stdio::null());
-        let server = Self { child: command.spawn().context("failed to start nginx")?, address, log };
+        let server = Self { child: command.spawn().context("failed to start nginx")?, address, tls_address, log };
         let is_listening = (0..600).any(|_| {
             thread::sleep(Duration::from_millis(50));
             TcpStream::connect(address).is_ok()
@@ -46,6 +53,11 @@ impl Nginx {
 
     pub fn url(&self) -> String {
         format!("http://{}/", self.address)
+    }
+
+    /// Returns the URL of a file of 32 KB, with a self-signed certificate.
+    pub fn tls_url(&self) -> String {
+        format!("https://{}/large", self.tls_address)
     }
 
     /// Returns the result of `send`, and the number of requests that the server has answered in the meantime.

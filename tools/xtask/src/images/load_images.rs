@@ -13,6 +13,8 @@ use crate::{
     tools, workspace,
 };
 
+const LOCUST: &str = "tools/xtask/locust/requirements.lock";
+
 /// Builds all three images, and loads them into a cluster.
 pub fn load_all(cluster: &Running) -> Result<()> {
     [nginx, k6, locust].into_iter().try_for_each(|build| cluster.load_image(&build()?))
@@ -41,8 +43,12 @@ pub fn k6() -> Result<PathBuf> {
 
 /// Builds the image `localhost/locust:1`, and returns the path of the OCI archive.
 pub fn locust() -> Result<PathBuf> {
-    let lock_file = workspace::root().join("tools/xtask/locust/requirements.lock");
-    build_for_workers(python::installed(ImageSpec::new("localhost/locust:1"), &lock_file)?)
+    build_for_workers(python::installed(ImageSpec::new("localhost/locust:1"), &workspace::root().join(LOCUST))?)
+}
+
+/// Returns the directory with the files of that image.
+pub fn locust_files() -> Result<PathBuf> {
+    python::install_packages(&workspace::root().join(LOCUST))
 }
 
 /// Workers run the program of the operator in the image of their script. Unlike the released program, that for development isn't static.

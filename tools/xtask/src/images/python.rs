@@ -48,12 +48,17 @@ pub fn add(spec: ImageSpec, lock_file: &Path) -> Result<ImageSpec> {
     programs.iter().try_fold(spec, |spec, program| spec.libraries(program))
 }
 
+/// Returns a directory below which the standard library and the packages of a lock file are installed.
+pub fn install_packages(lock_file: &Path) -> Result<PathBuf> {
+    tools::install(&[(PIP, "python3-pip")])?;
+    cached(lock_file, INSTALL_PACKAGES, |root| {
+        workspace::run(PYTHON, &["-c", INSTALL_PACKAGES, &root.to_string_lossy(), &lock_file.to_string_lossy()], &[])
+    })
+}
+
 /// Adds `python3` with the packages of a lock file. Their commands are in `/usr/bin`.
 pub fn installed(spec: ImageSpec, lock_file: &Path) -> Result<ImageSpec> {
-    tools::install(&[(PIP, "python3-pip")])?;
-    let root = cached(lock_file, INSTALL_PACKAGES, |root| {
-        workspace::run(PYTHON, &["-c", INSTALL_PACKAGES, &root.to_string_lossy(), &lock_file.to_string_lossy()], &[])
-    })?;
+    let root = install_packages(lock_file)?;
     let mut spec = spec.file(Path::new(PYTHON), "usr/bin/python3", 0o755).libraries(Path::new(PYTHON))?;
     for file in image::files(&root)? {
         let mode = fs::metadata(&file)?.permissions().mode() & 0o755;
