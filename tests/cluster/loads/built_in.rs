@@ -75,14 +75,15 @@ async fn step_sends_exact_number_over_http2_with_secrets_and_private_certificate
         "tls": {"caBundleFrom": secret("server.crt"), "clientCertificate": {"secretName": "web"}},
     }});
     web.namespace.create_run("trusted", with_step(&load)).await;
-    load["http"]["tls"] = json!({});
-    web.namespace.create_run("untrusted", with_step(&load)).await;
 
-    let (run, load) = web.finished("trusted", RunPhase::Succeeded).await;
-    assert_eq!((load.total.figures.requests, load.total.figures.failures), (100, 0));
+    let (run, sent) = web.finished("trusted", RunPhase::Succeeded).await;
+    assert_eq!((sent.total.figures.requests, sent.total.figures.failures), (100, 0));
     let expected: BTreeSet<_> = (1..=100).map(|id| format!("GET /items/{id} 200 HTTP/2.0 - Bearer s3cret")).collect();
     assert_eq!(web.requests("").await.into_iter().collect::<BTreeSet<_>>(), expected);
     assert!(!json!([run, web.namespace.records(&run, "cycle").await]).to_string().contains("s3cret"));
+
+    load["http"]["tls"] = json!({});
+    web.namespace.create_run("untrusted", with_step(&load)).await;
     let (run, load) = web.finished("untrusted", RunPhase::Failed).await;
     assert!(message(&run).contains("certificate") && load.total.causes.contains_key("TLS"), "{}", message(&run));
     web.namespace.delete().await;
@@ -108,18 +109,10 @@ async fn wrong_url_fails_before_first_cycle() {
 #[tokio::test]
 async fn record_and_report_show_what_fault_did_to_requests() {
     let web = Web::start("", json!({})).await;
-    let rules = json!([
-        {"apiGroups": [""], "resources": ["services"], "verbs": ["get", "list", "watch", "patch"]},
-        {"apiGroups": ["soak.dev"], "resources": ["failureinjections"], "verbs": ["*"]},
-    ]);
-    web.namespace.allow("faults", rules).await;
+    let fault = web.unplug("8s").await;
     let _operator = web.operator();
     let http =
         json!({"requests": [{"name": "home", "url": "http://web/"}], "connectionLifetime": "200ms", "timeout": "2s"});
-    let fault = json!({
-        "target": {"apiVersion": "v1", "kind": "Service", "name": "web"}, "duration": "8s",
-        "patch": {"patch": {"spec": {"selector": {"app": "none"}}}},
-    });
     let spec = json!({
         "loads": [{"name": "web", "rate": 20, "minShare": "50%", "http": http}],
         "phases": [{"name": "outage", "steps": [{"name": "unplug", "inject": {"template": fault}}]}],
@@ -179,18 +172,10 @@ async fn one_broken_pod_of_three_fails_third_of_requests() {
 #[tokio::test]
 async fn fault_without_requests_has_no_failed_requests() {
     let web = Web::start("", json!({})).await;
-    let rules = json!([
-        {"apiGroups": [""], "resources": ["services"], "verbs": ["get", "list", "watch", "patch"]},
-        {"apiGroups": ["soak.dev"], "resources": ["failureinjections"], "verbs": ["*"]},
-    ]);
-    web.namespace.allow("faults", rules).await;
+    let fault = web.unplug("2s").await;
     let _operator = web.operator();
     let (http, stages) =
         (json!({"requests": [{"name": "home", "url": "http://web/"}]}), json!([{"rate": 0, "duration": "1s"}]));
-    let fault = json!({
-        "target": {"apiVersion": "v1", "kind": "Service", "name": "web"}, "duration": "2s",
-        "patch": {"patch": {"spec": {"selector": {"app": "none"}}}},
-    });
     let steps =
         json!([{"name": "wait", "sleep": {"duration": "8s"}}, {"name": "unplug", "inject": {"template": fault}}]);
     let spec = json!({

@@ -62,7 +62,8 @@ impl Web {
             "name": "nginx", "image": "localhost/nginx:1", "command": ["nginx", "-e", "stderr", "-c", "/config/nginx.conf"],
             "volumeMounts": [{"name": "config", "mountPath": "/config"}],
             "readinessProbe": {"tcpSocket": {"port": 8080}, "periodSeconds": 1},
-            "resources": {"requests": {"cpu": "10m"}, "limits": {"memory": "64Mi"}},
+            // The request is also the share of a busy machine. With less than a worker, TLS handshakes can take seconds.
+            "resources": {"requests": {"cpu": "100m"}, "limits": {"memory": "64Mi"}},
             "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}},
         });
         let spec = json!({
@@ -90,6 +91,19 @@ impl Web {
             tokio::time::timeout(std::time::Duration::from_secs(1), connection).await.ok()?.ok()
         };
         wait_for("the Service", connect).await;
+    }
+
+    /// Returns a fault that takes all pods out of the Service, and allows it.
+    async fn unplug(&self, duration: &str) -> Value {
+        let rules = json!([
+            {"apiGroups": [""], "resources": ["services"], "verbs": ["get", "list", "watch", "patch"]},
+            {"apiGroups": ["soak.dev"], "resources": ["failureinjections"], "verbs": ["*"]},
+        ]);
+        self.namespace.allow("faults", rules).await;
+        json!({
+            "target": {"apiVersion": "v1", "kind": "Service", "name": "web"}, "duration": duration,
+            "patch": {"patch": {"spec": {"selector": {"app": "none"}}}},
+        })
     }
 
     fn operator(&self) -> Operator {

@@ -222,6 +222,8 @@ pub struct FaultWindow {
     pub after: Tally,
     /// Times of the first and the last failure during or after the step.
     pub failing: Option<TimeSpan>,
+    /// Whether a script has waited in vain for any response.
+    pub was_unanswered: bool,
 }
 
 /// Time in which at least one worker has reported.

@@ -262,7 +262,7 @@ pub struct StepStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "outputs_schema")]
     pub outputs: BTreeMap<String, OutputValue>,
-    /// Whether the step wrote what looks like further outputs, but they can't be read.
+    /// Whether the step has further outputs that can't be read or measured.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_unread_outputs: bool,
     /// Last five earlier attempts, oldest first.

@@ -1,7 +1,7 @@
 //! Effect of each fault on the requests of a load.
 
 use super::ticks::RECENT;
-use soak_analysis::load::{Point, Tally, TimeSpan};
+use soak_analysis::load::{Tally, Tick, TimeSpan};
 use soak_api::{
     RunState,
     checkpoint::{FaultWindow, LoadStatus, MAX_FAULT_WINDOWS, StepStatus},
@@ -36,8 +36,8 @@ pub(super) fn overlap(faults: &[Fault], from: i64, until: i64) -> u64 {
     faults.iter().map(|fault| within(fault).max(0).unsigned_abs()).sum()
 }
 
-/// Adds a tick to the faults that it belongs to. `failing` has the times of its first and last failure.
-pub(super) fn add(load: &mut LoadStatus, faults: &[Fault], tick: &Point, failing: Option<TimeSpan>) {
+/// Adds a tick to the faults that it belongs to. `tally` has all of its requests.
+pub(super) fn add(load: &mut LoadStatus, faults: &[Fault], tick: &Tick, tally: &Tally) {
     for fault in faults.iter().filter(|fault| fault.from < tick.until) {
         let known = load.faults.iter().position(|it| it.phase == fault.phase && it.step == fault.step);
         let ended_at = fault.until.filter(|until| *until <= tick.from);
@@ -60,14 +60,15 @@ pub(super) fn add(load: &mut LoadStatus, faults: &[Fault], tick: &Point, failing
             }
             None => continue,
         };
-        if ended_at.is_some() { &mut window.after } else { &mut window.during }.merge(&tick.tally.coarse());
-        window.failing = window.failing.into_iter().chain(failing).reduce(TimeSpan::join);
+        if ended_at.is_some() { &mut window.after } else { &mut window.during }.merge(&tally.coarse());
+        window.failing = window.failing.into_iter().chain(tick.failing).reduce(TimeSpan::join);
+        window.was_unanswered |= tick.unanswered > 0;
     }
 }
 
 /// Returns the effect of a fault, or `None` if its step has injected none, or if no request could have felt it.
 pub(super) fn describe(window: &FaultWindow, step: &StepStatus) -> Option<FaultImpact> {
-    let FaultWindow { phase, step: name, before, during, after, failing } = window;
+    let FaultWindow { phase, step: name, before, during, after, failing, was_unanswered: _ } = window;
     let injected_at = step.fault()?.injected_at.timestamp_millis();
     if during.requests == 0 && after.requests == 0 {
         return None;

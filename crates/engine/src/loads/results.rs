@@ -28,7 +28,11 @@ pub(super) fn close_section(status: &mut RunState) {
         for window in &windows {
             let steps = section.phases.iter_mut().filter(|it| it.name == window.phase).flat_map(|it| &mut it.steps);
             for step in steps.filter(|step| step.name == window.step) {
-                let Some(impact) = impact::describe(window, step) else { continue };
+                let Some(impact) = impact::describe(window, step) else {
+                    // Requests that hang have not failed yet, so a check must not judge the fault by the other cycles.
+                    step.has_unread_outputs |= window.was_unanswered && step.fault().is_some();
+                    continue;
+                };
                 // A fault affects all loads at the same time.
                 let earlier = |name| step.outputs.get(name).and_then(OutputValue::as_number).unwrap_or(0.0);
                 let seconds = earlier(FAILING_SECONDS).max(impact.failing_seconds);

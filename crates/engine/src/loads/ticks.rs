@@ -129,7 +129,7 @@ impl Decision<'_, '_> {
                 self.added.in_faults.merge(Totals { requests: point.tally.requests, failures: point.tally.failures });
             }
             self.add_failures_to_phase(tick, point.tally.failures);
-            impact::add(self.load, self.faults, &point, tick.failing);
+            impact::add(self.load, self.faults, tick, &point.tally);
         }
         self.load.recent.discard_until(tick.until - RECENT);
         match &tick.end {

@@ -203,6 +203,17 @@ fn check_or_expression_decides_about_its_load_and_verdict_names_failing_request(
 }
 
 #[test]
+fn only_outputs_of_load_step_judge_it() {
+    for (expression, unjudged) in [("steps.spike.succeeded", 1), ("steps.spike.outputs.failures == 0", 0)] {
+        let steps = json!([
+            {"name": "spike", "load": load(json!({"duration": "1m"}))},
+            {"name": "judge", "assert": {"conditions": [{"expression": expression}]}},
+        ]);
+        assert_eq!(parse(spec_with_steps(steps)).unwrap().unjudged_loads().count(), unjudged, "{expression}");
+    }
+}
+
+#[test]
 fn script_that_fails_when_it_is_stopped_fails_run() {
     let steps = json!([
         {"name": "noise", "background": true, "load": load(json!({}))},

@@ -19,7 +19,7 @@ use hyper::{
 };
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
+    io::{AsyncRead, AsyncWrite, BufReader, ReadBuf},
     net::TcpStream,
 };
 use tokio_rustls::client::TlsStream;
@@ -47,8 +47,8 @@ struct Streams {
 pub(super) struct Connection {
     sender: Sender,
     pub expires_at: Instant,
-    /// Whether an earlier request has got its response.
-    pub has_answered: bool,
+    /// Whether the connection has waited for a request, so that the server can have closed it.
+    pub was_idle: bool,
 }
 
 /// End of a request that got no response.
@@ -87,7 +87,7 @@ impl Connection {
             tokio::task::spawn_local(connection);
             Sender::Http1(sender)
         };
-        Ok(Self { sender, expires_at, has_answered: false })
+        Ok(Self { sender, expires_at, was_idle: false })
     }
 
     pub fn is_usable_at(&self, time: Instant) -> bool {
@@ -189,9 +189,9 @@ impl Transport for TcpStream {
     }
 }
 
-impl Transport for TlsStream<TcpStream> {
+impl Transport for TlsStream<BufReader<TcpStream>> {
     fn socket(&self) -> &TcpStream {
-        self.get_ref().0
+        self.get_ref().0.get_ref()
     }
 }
 

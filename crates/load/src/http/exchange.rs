@@ -90,7 +90,7 @@ impl Client {
                 Err(error) => error,
             };
             self.server.forget(&lease);
-            let can_guess = lease.connection.has_answered && request.method.is_idempotent();
+            let can_guess = lease.connection.was_idle && request.method.is_idempotent();
             if attempts == MAX_ATTEMPTS || fate != Fate::Unprocessed && !(can_guess && self.guess_unread(fate, elapsed))
             {
                 return Err(failure);

@@ -27,6 +27,11 @@ use soak_analysis::load::cause;
 
 /// Maximum number of requests that wait for a task. Further ones are dropped.
 const MAX_WAITING: usize = 100_000;
+/// Mean time between the starts of two tasks. Each opens a connection, which costs more than a request. Without this limit, a short pause
+/// at a high rate would grow into a backlog that needs all connections. The wait for a task counts as latency.
+const TASK_INTERVAL: Duration = Duration::from_micros(500);
+/// Time for which unused starts can be saved up.
+const TASK_BURST: Duration = Duration::from_millis(50);
 
 /// Request that is due.
 pub(super) struct Job {
@@ -46,6 +51,8 @@ pub(super) struct Pool {
     waiting: RefCell<VecDeque<Job>>,
     has_job: Notify,
     tasks: Cell<usize>,
+    /// Time until which the starts of tasks have used up their allowance.
+    started_until: Cell<Instant>,
     handles: RefCell<JoinSet<()>>,
     /// Number of tasks that are sending a request.
     busy: Cell<usize>,
@@ -61,6 +68,7 @@ impl Pool {
             waiting: RefCell::default(),
             has_job: Notify::new(),
             tasks: Cell::new(0),
+            started_until: Cell::new(Instant::now()),
             handles: RefCell::default(),
             busy: Cell::new(0),
         })
@@ -88,7 +96,7 @@ impl Pool {
             return self.recorder.update(|tick| tick.dropped += 1);
         }
         waiting.push_back(job);
-        if waiting.len() + self.busy.get() > self.tasks.get() && self.tasks.get() < self.max_tasks {
+        if waiting.len() + self.busy.get() > self.tasks.get() && self.allows_task() {
             self.tasks.update(|tasks| tasks + 1);
             let mut handles = self.handles.borrow_mut();
             while handles.try_join_next().is_some() {}
@@ -97,6 +105,17 @@ impl Pool {
             // The task that has waited least gets the request, so that the tasks of a past stall run out of work and end.
             self.has_job.notify_last();
         }
+    }
+
+    /// Returns whether another task can start now, and counts its start.
+    fn allows_task(&self) -> bool {
+        let now = Instant::now();
+        let until = self.started_until.get().max(now) + TASK_INTERVAL;
+        let is_allowed = self.tasks.get() < self.max_tasks && until <= now + TASK_BURST;
+        if is_allowed {
+            self.started_until.set(until);
+        }
+        is_allowed
     }
 
     /// Sends requests until the task has had none for the lifetime of a connection.

@@ -10,7 +10,7 @@ use std::{
 };
 
 use rustls::pki_types::ServerName;
-use tokio::{net::TcpStream, time::timeout};
+use tokio::{io::BufReader, net::TcpStream, time::timeout};
 use tokio_rustls::TlsConnector;
 
 use super::{
@@ -30,6 +30,8 @@ const REPLACEMENT_INTERVAL: Duration = Duration::from_millis(30);
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time after a failed successor in which requests open their own connections, so that they feel the failures.
 const SUCCESSOR_PAUSE: Duration = Duration::from_secs(10);
+/// Number of bytes that one system call reads from a connection with TLS. That is a whole record, whereas rustls would read a quarter.
+const TLS_READ_SIZE: usize = 17 << 10;
 
 /// Server to which connections can be opened.
 pub(super) struct Server {
@@ -45,6 +47,8 @@ pub(super) struct Server {
     next_replacement: Cell<Instant>,
     /// Time from which successors are opened in the background.
     successors_from: Cell<Instant>,
+    /// Whether a successor is being opened. Further handshakes would slow down a server that is slow already.
+    awaits_successor: Cell<bool>,
 }
 
 /// Connection that a request uses.
@@ -68,6 +72,7 @@ impl Server {
             replacement_interval: (lifetime <= DEFAULT_CONNECTION_LIFETIME).then_some(REPLACEMENT_INTERVAL * workers),
             next_replacement: Cell::new(Instant::now()),
             successors_from: Cell::new(Instant::now()),
+            awaits_successor: Cell::new(false),
         }))
     }
 
@@ -99,7 +104,7 @@ impl Server {
     pub fn release(&self, Lease { connection, is_kept }: Lease) {
         if is_kept && !self.is_http2 {
             let mut connection = connection;
-            connection.has_answered = true;
+            connection.was_idle = true;
             self.open.borrow_mut().push(connection);
         }
     }
@@ -114,24 +119,31 @@ impl Server {
         self.open.borrow_mut().retain(|connection| connection.is_usable_at(now));
     }
 
-    /// Returns whether a connection must be replaced now, and starts to open its successor.
+    /// Starts to open a successor if one is due. Returns whether the current connection ends with its next request.
     fn replace_if_due(self: &Rc<Self>, now: Instant) -> bool {
-        let Some(interval) = self.replacement_interval.filter(|_| self.next_replacement.get() <= now) else {
-            return false;
-        };
+        let is_due = self.next_replacement.get() <= now && !self.awaits_successor.get();
+        let Some(interval) = self.replacement_interval.filter(|_| is_due) else { return false };
         // A fixed interval could always hit the same request of the mix.
         self.next_replacement.set(now + interval.mul_f64(0.5 + fastrand::f64()));
-        if self.successors_from.get() <= now {
-            tokio::task::spawn_local(self.clone().open_successor());
+        if now < self.successors_from.get() {
+            return true;
         }
-        true
+        self.awaits_successor.set(true);
+        tokio::task::spawn_local(self.clone().open_successor());
+        // With HTTP/2, all requests use this connection. Without it, each of them would open another one.
+        !self.is_http2
     }
 
     async fn open_successor(self: Rc<Self>) {
-        match timeout(SUCCESSOR_TIMEOUT, self.open_connection()).await {
-            Ok(Ok(connection)) => self.open.borrow_mut().push(connection),
-            _ => self.successors_from.set(Instant::now() + SUCCESSOR_PAUSE),
+        let opened = timeout(SUCCESSOR_TIMEOUT, self.open_connection()).await;
+        self.awaits_successor.set(false);
+        let Ok(Ok(mut connection)) = opened else { return self.successors_from.set(Instant::now() + SUCCESSOR_PAUSE) };
+        let mut open = self.open.borrow_mut();
+        if self.is_http2 {
+            open.pop();
         }
+        connection.was_idle = true;
+        open.push(connection);
     }
 
     /// Opens a TCP connection.
@@ -151,6 +163,7 @@ impl Server {
         let connection = match &self.tls {
             None => Connection::start(stream, self.is_http2, expires_at()).await,
             Some((connector, name)) => {
+                let stream = BufReader::with_capacity(TLS_READ_SIZE, stream);
                 let stream = connector.connect(name.clone(), stream).await.map_err(|error| failure_from(&error))?;
                 Connection::start(stream, self.is_http2, expires_at()).await
             }

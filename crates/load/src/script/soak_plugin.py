@@ -133,7 +133,10 @@ def _on_init(environment: Any, **_: Any) -> None:
     if shape:
         # While a shape runs, Locust has no handler for the signal, and would die without its exit code.
         gevent.signal_handler(signal.SIGTERM, setattr, shape, "tick", lambda: None)
-    if shape and _SETTINGS["sharesShape"]:
+    if _SETTINGS["sharesShape"]:
+        if not shape:
+            print("locust.shareShape requires a LoadTestShape in the locustfile", file=sys.stderr)
+            sys.exit(2)
         _share_shape(shape, environment.runner)
     # With --processes, this Locust has its own master.
     if (shape and not _SETTINGS["sharesShape"]) or not isinstance(environment.runner, LocalRunner):

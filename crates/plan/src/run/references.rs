@@ -190,7 +190,7 @@ impl<'a> KnownNames<'a> {
     ) -> Result<Condition, PlanError> {
         self.count_expression(source, path)?;
         let condition = Condition::parse(source, variables).map_err(|error| PlanError::expression(path, &error))?;
-        self.check_references(condition.references(), path)?;
+        self.check_references(source, condition.references(), path)?;
         Ok(condition)
     }
 
@@ -206,7 +206,7 @@ impl<'a> KnownNames<'a> {
             let path = format!("{path}.message");
             self.count_expression(text, &path)?;
             let message = Template::parse(text, &variables).map_err(|error| PlanError::expression(&path, &error))?;
-            self.check_references(message.references(), &path).map(|()| message)
+            self.check_references(text, message.references(), &path).map(|()| message)
         };
         let message = assertion.message.as_ref().map(parse_message).transpose()?;
         Ok(AssertionPlan { condition, message })
@@ -220,7 +220,7 @@ impl<'a> KnownNames<'a> {
     ) -> Result<Expression, PlanError> {
         self.count_expression(source, path)?;
         let expression = Expression::parse(source, variables).map_err(|error| PlanError::expression(path, &error))?;
-        self.check_references(expression.references(), path)?;
+        self.check_references(source, expression.references(), path)?;
         Ok(expression)
     }
 
@@ -230,7 +230,7 @@ impl<'a> KnownNames<'a> {
             Value::String(text) if text.contains("${") => {
                 let template = Template::parse(text, &self.variables(&[NOTIFICATION_FIELDS.0]))
                     .map_err(|error| PlanError::expression(path, &error))?;
-                self.check_references(template.references(), path)
+                self.check_references(text, template.references(), path)
             }
             Value::Array(items) => items
                 .iter()
@@ -245,13 +245,15 @@ impl<'a> KnownNames<'a> {
 
     fn check_references<'r>(
         &self,
+        source: &str,
         references: impl Iterator<Item = Reference<'r>>,
         path: &str,
     ) -> Result<(), PlanError> {
         for reference in references {
             check_field(reference, &FIXED_FIELDS, path)?;
             let Reference { variable, field, optional } = reference;
-            if ["loads", "steps"].contains(&variable) {
+            // A `load` step succeeds however many of its requests fail, so only its outputs say anything about them.
+            if variable == "loads" || variable == "steps" && source.contains("outputs") {
                 let is_read = |load: &&String| field.map_or(variable == "loads", |name| name == *load);
                 self.read_loads.borrow_mut().extend(self.loads.iter().filter(is_read).cloned());
             }
