@@ -1985,9 +1985,9 @@ spec:
                         type: string
                     type: object
                   checks:
-                    description: Thresholds for metrics over the whole run. If a check fails, the run fails. If a check has too few samples, the run is inconclusive.
+                    description: Thresholds for metrics. If a check fails, the run fails. If a check has too few samples, the run is inconclusive.
                     items:
-                      description: Thresholds for a statistic of a metric over the whole run.
+                      description: Thresholds for a statistic of a metric.
                       properties:
                         accept:
                           description: Known regression, for which other thresholds apply until a date.
@@ -2012,6 +2012,30 @@ spec:
                           - reason
                           - until
                           type: object
+                        during:
+                          description: Time whose samples count. Only for loads and monitors. Defaults to all time.
+                          nullable: true
+                          properties:
+                            faults:
+                              description: Faults that are active.
+                              enum:
+                              - Any
+                              - None
+                              nullable: true
+                              type: string
+                            injection:
+                              description: Name of an entry in `injections`, or of an `inject` step.
+                              maxLength: 100
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            phase:
+                              description: Name of a phase.
+                              maxLength: 100
+                              minLength: 1
+                              nullable: true
+                              type: string
+                          type: object
                         max:
                           description: Largest allowed value, in the same format as `min`.
                           x-kubernetes-preserve-unknown-fields: true
@@ -2035,6 +2059,32 @@ spec:
                           minLength: 1
                           pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                           type: string
+                        of:
+                          description: Statistic that is a percentile.
+                          enum:
+                          - P50
+                          - P90
+                          - P95
+                          - P99
+                          nullable: true
+                          type: string
+                        outside:
+                          description: Time whose samples don't count. Only for loads and monitors.
+                          nullable: true
+                          properties:
+                            injection:
+                              description: Name of an entry in `injections`, or of an `inject` step.
+                              maxLength: 100
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            phase:
+                              description: Name of a phase.
+                              maxLength: 100
+                              minLength: 1
+                              nullable: true
+                              type: string
+                          type: object
                         per:
                           description: Name of the metric by which `metric` is divided. Required for the statistic `Ratio`.
                           maxLength: 200
@@ -2077,6 +2127,11 @@ spec:
                           - Percent
                           - Fraction
                           - Number
+                          nullable: true
+                          type: string
+                        window:
+                          description: Length of the periods that must each meet the thresholds, such as `5m`. Only for loads and monitors. Defaults to the whole run.
+                          maxLength: 32
                           nullable: true
                           type: string
                       required:

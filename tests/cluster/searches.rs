@@ -202,3 +202,23 @@ async fn invalid_search_and_changed_template_are_refused() {
     wait_for_runs(&namespace, 1).await;
     namespace.delete().await;
 }
+
+#[tokio::test]
+async fn plugin_applies_template_in_file_of_search() {
+    let namespace = namespace().await;
+    let _operator = Operator::start(&namespace);
+    let mut template = template(1);
+    template["metadata"]["name"] = "own".into();
+    let spec = json!({
+        "serviceAccountName": "searcher", "firstBad": {"parameter": "version", "values": ["5", "6"]},
+        "runTemplate": {"spec": {"serviceAccountName": "soak", "templateRef": {"name": "own"}}},
+    });
+    let search =
+        json!({"apiVersion": "soak.dev/v1alpha1", "kind": "SoakSearch", "metadata": {"name": "own"}, "spec": spec});
+    let path = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{}.yaml", namespace.name));
+    std::fs::write(&path, format!("{template}\n---\n{search}\n")).unwrap();
+    let output = plugin(&namespace, &["search", "-f", path.to_str().unwrap()]);
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && text.contains("6 is the first bad version"), "{output:?}");
+    namespace.delete().await;
+}

@@ -70,6 +70,27 @@ async fn slow_tail_and_late_leak_are_found() {
 }
 
 #[tokio::test]
+async fn one_slow_cycle_is_inconclusive() {
+    let namespace = create_namespace().await;
+    let _operator = Operator::start(&namespace);
+    let usual = "4.0 + double(cycle.number % 3) / 10.0";
+    namespace.create_run("lucky", json!({"cycles": 12, "phases": [computing(&[("startSeconds", usual)])]})).await;
+    namespace.wait_until_finished("lucky").await;
+    namespace.allow("runs", json!([{"apiGroups": ["soak.dev"], "resources": ["soakruns"], "verbs": ["get"]}])).await;
+    let check =
+        json!({"name": "slower", "metric": "steps.load.outputs.startSeconds", "statistic": "Change", "max": "10%"});
+    let phase = computing(&[("startSeconds", &format!("cycle.number == 5 ? 24.0 : {usual}"))]);
+    let criteria = json!({"baseline": {"run": "lucky", "ignore": ["Spec"]}, "checks": [check]});
+    namespace.create_run("unlucky", json!({"cycles": 12, "phases": [phase], "criteria": criteria})).await;
+    let status = namespace.wait_until_finished("unlucky").await.status.unwrap();
+    assert!(status.phase == RunPhase::Inconclusive && status.message.contains("such as 24 s"), "{}", status.message);
+    let (_, table) = execute(&namespace, &["compare", "lucky", "unlucky"]);
+    assert!(table.lines().any(|line| line.contains("startSeconds ") && line.ends_with("unclear")), "{table}");
+    assert!(table.contains("such as one with 24 s"), "{table}");
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn doubtful_threshold_and_query_without_data_are_named() {
     let namespace = create_namespace().await;
     let _operator = Operator::start(&namespace);

@@ -1,7 +1,8 @@
 //! Comparison of a run with one or more earlier runs.
 
 use crate::{
-    estimate::{Estimate, run_mean},
+    estimate::{Estimate, plain_mean},
+    outliers::{Cleaned, levels, without_extremes},
     probability::adjust_p_values,
     sample::percentile,
 };
@@ -61,6 +62,8 @@ pub struct Comparison {
     /// P-value, adjusted for the number of metrics.
     pub adjusted: Option<f64>,
     pub change: Change,
+    /// Worst one of a few values that cause most of a relevant difference, and so prove nothing.
+    pub outlier: Option<f64>,
 }
 
 /// Compares metrics, each with its values in one or more earlier runs and in a new one, in the order of time. Numbers that aren't finite
@@ -82,37 +85,82 @@ pub fn compare(metrics: &[(Vec<&[f64]>, &[f64])], thresholds: &Thresholds) -> Ve
 
 fn describe(before: &[&[f64]], after: &[f64], thresholds: &Thresholds) -> Comparison {
     let finite = |values: &[f64]| values.iter().copied().filter(|value| value.is_finite()).collect::<Vec<f64>>();
-    let runs: Vec<Vec<f64>> = before.iter().map(|run| finite(run)).collect();
-    let after = finite(after);
-    let sorted = |mut values: Vec<f64>| {
-        values.sort_unstable_by(f64::total_cmp);
-        values
-    };
-    let (before, ordered, after) = (sorted(runs.concat()), run_mean(&after), sorted(after));
-    let means: Vec<(Estimate, usize)> = runs.iter().filter_map(|run| Some((run_mean(run)?, run.len()))).collect();
-    #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
-    let mean_before = means.iter().map(|(run, _)| run.value / means.len() as f64).reduce(|sum, it| sum + it);
-    let width = |sorted: &[f64]| sorted.last().zip(sorted.first()).map_or(0.0, |(last, first)| last - first);
-    let difference = ordered.zip(mean_before).and_then(|(new, old)| {
-        let limit = |&(run, count): &(Estimate, usize)| limit_noise(run, count as u64, new.value, width(&after));
-        let earlier: Vec<Estimate> = means.iter().map(limit).collect();
-        Difference::new(
-            &earlier,
-            &limit_noise(new, after.len() as u64, old, width(&before)),
-            thresholds.usual_variation,
-        )
-    });
+    let runs = Runs { before: before.iter().map(|run| finite(run)).collect(), after: finite(after) };
+    let (mean_before, difference) = runs.compare(thresholds);
+    let mut p_value = difference.map(|difference| difference.between_versions.p_value());
+    let (mut shift, mut outlier) = (difference.map(|difference| difference.shift), None);
+    if let Some(shift) = &mut shift
+        && let Some((cleaned, extreme)) = runs.without_outliers(shift.value.signum())
+    {
+        let rest = cleaned.compare(thresholds).1.filter(|rest| rest.shift.value * shift.value > 0.0);
+        p_value = p_value.map(|p| p.max(rest.map_or(1.0, |rest| rest.between_versions.p_value())));
+        let lost = shift.value.abs() - rest.map_or(0.0, |rest| rest.shift.value.abs());
+        if 2.0 * lost > shift.value.abs() && lost > thresholds.smallest_share * mean_before.unwrap_or_default().abs() {
+            (outlier, shift.error) = (Some(extreme), shift.error.max(lost));
+        }
+    }
+    let (before, after) = (sorted(runs.before.concat()), sorted(runs.after));
     Comparison {
         count_before: before.len(),
         count_after: after.len(),
         median_before: percentile(&before, 0.5),
         median_after: percentile(&after, 0.5),
         mean_before,
-        shift: difference.map(|difference| difference.shift),
+        shift,
         superiority: superiority(&before, &after),
-        p_value: difference.map(|difference| difference.between_versions.p_value()),
+        p_value,
         adjusted: None,
         change: Change::InsufficientData,
+        outlier,
+    }
+}
+
+fn sorted(mut values: Vec<f64>) -> Vec<f64> {
+    values.sort_unstable_by(f64::total_cmp);
+    values
+}
+
+/// Finite values of one metric, in the order of time.
+struct Runs {
+    before: Vec<Vec<f64>>,
+    after: Vec<f64>,
+}
+
+impl Runs {
+    /// Returns the mean of the earlier runs, and the difference of the new run.
+    fn compare(&self, thresholds: &Thresholds) -> (Option<f64>, Option<Difference>) {
+        let Self { before, after } = self;
+        let means: Vec<(Estimate, usize)> =
+            before.iter().filter_map(|run| Some((plain_mean(run)?, run.len()))).collect();
+        #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+        let mean_before = means.iter().map(|(run, _)| run.value / means.len() as f64).reduce(|sum, it| sum + it);
+        let width = |values: &[f64]| {
+            let [min, max] = [f64::min, f64::max].map(|select| values.iter().copied().reduce(select));
+            max.zip(min).map_or(0.0, |(max, min)| max - min)
+        };
+        let (width_before, width_after) = (width(&before.concat()), width(after));
+        let difference = plain_mean(after).zip(mean_before).and_then(|(new, old)| {
+            let limit = |&(run, count): &(Estimate, usize)| limit_noise(run, count as u64, new.value, width_after);
+            let earlier: Vec<Estimate> = means.iter().map(limit).collect();
+            let new = limit_noise(new, after.len() as u64, old, width_before);
+            Difference::new(&earlier, &new, thresholds.usual_variation)
+        });
+        (mean_before, difference)
+    }
+
+    /// Returns the runs without the outliers that add to a difference with a sign, and the one that adds most.
+    fn without_outliers(&self, sign: f64) -> Option<(Self, f64)> {
+        let all = self.before.concat();
+        let (before, after) = (without_extremes(&levels(&all), -sign), without_extremes(&levels(&self.after), sign));
+        #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+        let effect = |(cleaned, values): &(&Cleaned, &Vec<f64>)| {
+            (cleaned.means.iter().sum::<f64>() - values.iter().sum::<f64>()).abs() / values.len() as f64
+        };
+        let sides = before.iter().zip([&all]).chain(after.iter().zip([&self.after]));
+        let outlier = sides.max_by(|one, other| effect(one).total_cmp(&effect(other)))?.0.outlier;
+        let mut values = before.map_or(all, |it| it.means).into_iter();
+        let before = self.before.iter().map(|run| values.by_ref().take(run.len()).collect()).collect();
+        Some((Self { before, after: after.map_or_else(|| self.after.clone(), |it| it.means) }, outlier))
     }
 }
 

@@ -5,6 +5,7 @@ use crate::{
     estimate::{Estimate, block_means},
     growth::points,
     lives::{Subject, grown_lives},
+    outliers::{levels, smooth, without_spikes},
     probability::adjust_p_values,
     rise::{Excuse, Rise},
 };
@@ -42,12 +43,13 @@ pub struct Drift {
 
 /// Looks for drifts in metrics, each with its times, which ascend, and its values. Pairs with a number that isn't finite are ignored.
 ///
-/// The rules are those of a check of the [`growth`](crate::growth) with a threshold of 0. `significance` is the chance of any `Rising` or
+/// The rules are those of a check of the [`growth`](crate::growth) with a threshold of 0, and ignore spikes. `significance` is the chance of any `Rising` or
 /// `Falling` if no metric drifts.
 pub fn drifts(metrics: &[(&[f64], &[f64])], significance: f64) -> Vec<Drift> {
     let fit = |(times, values): &(&[f64], &[f64])| {
         let points = times.iter().zip(*values).filter(|(time, value)| time.is_finite() && value.is_finite());
         let (times, values): (Vec<f64>, Vec<f64>) = points.unzip();
+        let values = without_spikes(&levels(&values)).map_or(values, |cleaned| cleaned.means);
         Fit::new(&block_means(&times), &block_means(&values), 1.0 - significance).filter(|_| values.len() >= MIN_VALUES)
     };
     classify_all(&metrics.iter().map(fit).collect::<Vec<_>>(), significance)
@@ -60,7 +62,9 @@ pub fn subject_drifts(monitors: &[Vec<Subject<'_>>], significance: f64) -> Vec<D
     for subjects in monitors {
         let lives = grown_lives(subjects);
         fits.extend((0..subjects.len()).map(|subject| {
-            let points = lives.iter().filter(|it| it.0 == subject).filter_map(|(_, it)| points(it.buckets, it.width));
+            let points = lives.iter().filter(|it| it.0 == subject).filter_map(|(_, life)| {
+                points(smooth(life.buckets).as_ref().map_or(life.buckets, |(cleaned, _)| cleaned), life.width)
+            });
             let fits = points.filter_map(|(hours, means)| Fit::new(&hours, &means, 1.0 - significance));
             fits.min_by(|one, other| one.rise.p_value().total_cmp(&other.rise.p_value()))
         }));

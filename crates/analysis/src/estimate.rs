@@ -78,17 +78,23 @@ pub(crate) fn long_run_mean(values: &[f64]) -> Option<Estimate> {
     Some(Estimate { value, error: (squares / freedom / n).sqrt(), freedom })
 }
 
+/// Returns the exact mean of values, with the error of [`long_run_mean`].
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+pub(crate) fn plain_mean(values: &[f64]) -> Option<Estimate> {
+    Some(Estimate { value: values.iter().map(|value| value / values.len() as f64).sum(), ..long_run_mean(values)? })
+}
+
 /// Returns the mean of one run's values in the order of time, or `None` for fewer than four values. A drift or a step belongs to the run,
 /// so only the noise around its [`Shape`] makes the mean uncertain.
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
 pub(crate) fn run_mean(values: &[f64]) -> Option<Estimate> {
-    let plain = long_run_mean(values)?;
+    let plain = plain_mean(values)?;
     let blocks = block_means(values);
     let positions: Vec<f64> = (0..blocks.len()).map(|index| index as f64).collect();
     let shaped = Shape::new(&positions, &blocks)?.estimate(&vec![1.0 / blocks.len() as f64; blocks.len()], &blocks);
     // A shape also explains some of the noise, so it only counts if it explains most of the variation.
     let error = if 2.0 * shaped.error < plain.error { shaped } else { plain };
-    Some(Estimate { value: values.iter().map(|value| value / values.len() as f64).sum(), ..error })
+    Some(Estimate { value: plain.value, ..error })
 }
 
 /// Returns means of neighbors. Their number grows with the square root of the number of values, up to a limit.

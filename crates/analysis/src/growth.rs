@@ -5,6 +5,7 @@
 use crate::{
     Bucket, Measurement, Range, Series, Verdict,
     drift::MIN_VALUES,
+    outliers::smooth,
     rise::{Excuse, Rise},
 };
 
@@ -31,6 +32,8 @@ pub struct Growth {
     pub excuse: Option<Excuse>,
     /// Extreme value of the last samples, if it prevents a success. A mean hides a leak that started only a few samples ago.
     pub surge: Option<f64>,
+    /// Worst one of a few samples without which there is no failure. The other fields then describe the series without them.
+    pub outlier: Option<f64>,
 }
 
 /// Returns the growth of a series, or `None` for fewer than ten samples or four time intervals.
@@ -40,6 +43,17 @@ pub fn growth(series: &Series, goal: Goal) -> Option<Growth> {
 
 /// Returns the growth of time intervals of `width` milliseconds. The series ends during `partial`, so only its extremes count.
 pub(crate) fn growth_of(buckets: &[Bucket], partial: Option<&Bucket>, width: u64, goal: Goal) -> Option<Growth> {
+    let growth = judge_all(buckets, partial, width, goal)?;
+    let Some((cleaned, outlier)) = smooth(buckets).filter(|_| growth.verdict == Verdict::Failed) else {
+        return Some(growth);
+    };
+    let rest = judge_all(&cleaned, None, width, goal)?;
+    let unproven = Growth { verdict: Verdict::Inconclusive, outlier: Some(outlier), surge: None, ..rest };
+    Some(if rest.verdict == Verdict::Failed { rest } else { unproven })
+}
+
+/// Returns the growth of all samples, including outliers.
+fn judge_all(buckets: &[Bucket], partial: Option<&Bucket>, width: u64, goal: Goal) -> Option<Growth> {
     let (hours, means) = points(buckets, width)?;
     // A lower threshold is an upper one for the negated values.
     let judge = |(sign, threshold): (f64, f64)| {
@@ -54,7 +68,7 @@ pub(crate) fn growth_of(buckets: &[Bucket], partial: Option<&Bucket>, width: u64
             goal.needs_proof && window.excess.interval(confidence).1 > 0.0 && window.excuse != Some(Excuse::Negligible);
         let has_doubt = verdict == Verdict::Passed && (surge.is_some() || lacks_proof);
         let verdict = if has_doubt { Verdict::Inconclusive } else { verdict };
-        Some(Growth { per_hour, verdict, hours: window.duration, excuse: window.excuse, surge })
+        Some(Growth { per_hour, verdict, hours: window.duration, excuse: window.excuse, surge, outlier: None })
     };
     let thresholds = [(-1.0, goal.range.min), (1.0, goal.range.max)].into_iter().filter(|(_, it)| it.is_finite());
     thresholds.filter_map(judge).max_by_key(|growth| growth.verdict.severity())

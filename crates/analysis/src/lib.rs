@@ -1,13 +1,15 @@
 //! Statistics on slices of numbers, for the report and the verdict of a run.
 //!
 //! The values of a run resemble their neighbors, failures come in groups, and two runs never have the same conditions. All error rates
-//! consider this. `cargo xtask bench verdicts` measures them, and `docs/reference/statistics.md` lists them.
+//! consider this. `cargo xtask bench verdicts` measures them, and `docs/development/error-rates.md` lists them.
 //!
 //! This crate may use no other crate of the workspace.
 
 pub mod load;
 pub mod search;
+pub mod window;
 
+mod change;
 mod change_points;
 mod codec;
 mod comparison;
@@ -17,6 +19,7 @@ mod estimate;
 mod growth;
 mod lives;
 mod measurement;
+mod outliers;
 mod probability;
 mod rise;
 mod sample;
@@ -29,6 +32,7 @@ mod success_rate;
 #[allow(clippy::unwrap_used, clippy::panic, clippy::cast_precision_loss)]
 mod tests;
 
+pub use change::Baseline;
 pub use change_points::{ChangePoint, Changes, Search, change_points};
 pub use comparison::{Change, Comparison, Thresholds, compare};
 pub use dependence::{Association, Failures, associations, fisher_exact};
@@ -36,7 +40,7 @@ pub use drift::{Direction, Drift, drifts, subject_drifts};
 pub use estimate::Estimate;
 pub use growth::{Goal, Growth, growth};
 pub use lives::{Subject, WorstGrowth, worst_growth};
-pub use measurement::{Baseline, Measurement, Range, Samples};
+pub use measurement::{Measurement, Range, Samples};
 pub use rise::Excuse;
 pub use sample::{QuantileInterval, Spread, percentile, quantile_interval, quantile_shares, spread};
 pub use series::{Bucket, Series};

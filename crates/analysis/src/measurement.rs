@@ -3,14 +3,9 @@
 #![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
 
 use crate::{
-    Estimate, Series, Sketch, Thresholds, Verdict,
-    comparison::{Difference, limit_noise},
-    estimate::{long_run_mean, run_mean},
-    quantile_shares, success_interval,
+    Estimate, Series, Sketch, Verdict, estimate::long_run_mean, quantile_shares, success_rate::rare_event_interval,
 };
 
-/// Maximum number of time intervals of [`Samples`].
-const BUCKETS: usize = 64;
 /// Maximum number of independent values for the interval of a percentile. More values would only slow down the computation.
 const MAX_INDEPENDENT: f64 = 20_000.0;
 /// Number of time intervals from which the true mean almost certainly lies between their extremes.
@@ -22,18 +17,20 @@ pub struct Measurement {
     pub value: f64,
     pub low: f64,
     pub high: f64,
+    /// Worst one of a few samples that cause most of the value, so that the interval also covers the value without them.
+    pub outlier: Option<f64>,
     /// Distance from a threshold that is too small to matter, unless the whole interval is beyond the threshold.
-    tolerance: f64,
+    pub(crate) tolerance: f64,
     /// Whether noise alone often moves the value across a threshold, so that only the interval can show a failure.
-    is_noisy: bool,
+    pub(crate) is_noisy: bool,
     /// Share of the variance that more samples don't reduce.
-    lasting_variance: f64,
+    pub(crate) lasting_variance: f64,
 }
 
 impl Measurement {
     /// Returns a value that is not an estimate, such as a maximum.
     pub const fn exact(value: f64) -> Self {
-        Self { value, low: value, high: value, tolerance: 0.0, is_noisy: false, lasting_variance: 0.0 }
+        Self { value, low: value, high: value, outlier: None, tolerance: 0.0, is_noisy: false, lasting_variance: 0.0 }
     }
 
     pub(crate) fn new(value: f64, error: Option<Estimate>, confidence: f64) -> Self {
@@ -91,15 +88,6 @@ pub struct Range {
     pub max: f64,
 }
 
-/// Measurements of the earlier runs with which a run is compared.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Baseline<'a> {
-    /// Mean and number of samples of each run.
-    pub means: &'a [(f64, u64)],
-    /// Largest distance between two samples of a run, if it is known.
-    pub width: Option<f64>,
-}
-
 /// Samples of a metric. The sketch has their distribution, and the series shows how much they resemble their neighbors.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Samples {
@@ -110,11 +98,14 @@ pub struct Samples {
 
 impl Default for Samples {
     fn default() -> Self {
-        Self { sketch: Sketch::default(), series: Series::new(BUCKETS, 1) }
+        Self { sketch: Sketch::default(), series: Series::new(Self::BUCKETS, 1) }
     }
 }
 
 impl Samples {
+    /// Maximum number of time intervals.
+    pub const BUCKETS: usize = 64;
+
     /// Adds values that were measured `millis` milliseconds after 1970.
     pub fn record(&mut self, millis: i64, values: &Sketch) {
         if let Some(mean) = values.mean() {
@@ -131,7 +122,7 @@ impl Samples {
     /// Decodes the result of [`to_text`](Self::to_text). An invalid string has no samples.
     pub fn from_text(text: &str) -> Self {
         let parse = |(sketch, series): (&str, &str)| {
-            Some(Self { sketch: sketch.parse().ok()?, series: Series::from_text(series, BUCKETS)? })
+            Some(Self { sketch: sketch.parse().ok()?, series: Series::from_text(series, Self::BUCKETS)? })
         };
         text.split_once(' ').and_then(parse).unwrap_or_default()
     }
@@ -175,7 +166,7 @@ impl Samples {
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the sum is a number of samples")]
     pub fn share(&self, confidence: f64) -> Option<Measurement> {
         let ones = self.sum().round();
-        let binomial = success_interval(ones as u64, self.count(), confidence)?;
+        let binomial = rare_event_interval(ones as u64, self.count(), confidence)?;
         let mean = Measurement::new(ones / self.count() as f64, self.mean_error(), confidence);
         Some(Measurement { low: mean.low.clamp(0.0, binomial.low), high: mean.high.clamp(binomial.high, 1.0), ..mean })
     }
@@ -210,45 +201,11 @@ impl Samples {
         Some(Measurement { low, high, tolerance, ..Measurement::exact(value) })
     }
 
-    /// Returns the change of the mean as a share of the mean of earlier runs. As in [`compare`](crate::compare), the interval includes the
-    /// variation between runs. Returns `None` for fewer than four samples.
-    pub fn change(&self, Baseline { means, width }: Baseline<'_>, confidence: f64) -> Option<Measurement> {
-        let runs = means.len() as f64;
-        let base = means.iter().map(|(mean, _)| mean / runs).sum::<f64>();
-        let error = ratio_error(&self.sums(), &self.counts(), run_mean)?;
-        let mut after = Estimate { value: self.sum() / self.count() as f64, ..error };
-        if base == 0.0 && after.value == 0.0 {
-            return Some(Measurement::exact(0.0));
-        }
-        // Summaries have no standard errors, so earlier runs are assumed to vary by the same share as this one, as far as their range allows.
-        let deviation = after.error * (self.count() as f64).sqrt() * (base / after.value).abs().min(1.0);
-        let deviation = deviation.min(width.map_or(f64::INFINITY, |width| width / 2.0));
-        let with_error =
-            |&(value, count): &(f64, u64)| Estimate { value, error: deviation / (count.max(1) as f64).sqrt(), ..after };
-        let before: Vec<Estimate> = means.iter().map(with_error).collect();
-        if let Some(width) = width {
-            after = limit_noise(after, self.count(), base, width);
-        }
-        // The threshold already allows for some variation, so each further run makes the assumed variation less important.
-        let usual = Thresholds::default().usual_variation / runs.sqrt();
-        let Difference { shift: within_runs, between_versions: shift } = Difference::new(&before, &after, usual)?;
-        let relative = Estimate { value: shift.value / base.abs(), error: shift.error / base.abs(), ..shift };
-        let change = Measurement::new(relative.value, Some(relative), confidence);
-        let lowest = if self.min()? >= 0.0 && base > 0.0 { -1.0 } else { f64::NEG_INFINITY };
-        let lasting_variance = 1.0 - (within_runs.error / shift.error).powi(2);
-        (relative.value.is_finite() && relative.error.is_finite()).then(|| Measurement {
-            low: change.low.max(lowest),
-            is_noisy: true,
-            lasting_variance,
-            ..change
-        })
-    }
-
-    fn counts(&self) -> Vec<f64> {
+    pub(crate) fn counts(&self) -> Vec<f64> {
         self.series.buckets().iter().map(|bucket| bucket.count.into()).collect()
     }
 
-    fn sums(&self) -> Vec<f64> {
+    pub(crate) fn sums(&self) -> Vec<f64> {
         self.series.buckets().iter().map(|bucket| f64::from(bucket.mean) * f64::from(bucket.count)).collect()
     }
 
@@ -258,7 +215,11 @@ impl Samples {
 }
 
 /// Returns the standard error of a ratio of two sums (Cochran 1977, Sampling Techniques, section 6.3).
-fn ratio_error(dividends: &[f64], divisors: &[f64], mean: fn(&[f64]) -> Option<Estimate>) -> Option<Estimate> {
+pub(crate) fn ratio_error(
+    dividends: &[f64],
+    divisors: &[f64],
+    mean: fn(&[f64]) -> Option<Estimate>,
+) -> Option<Estimate> {
     let total: f64 = divisors.iter().sum();
     let (ratio, scale) = (dividends.iter().sum::<f64>() / total, total / divisors.len() as f64);
     let residuals: Vec<f64> =
@@ -271,6 +232,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::Baseline;
 
     const fn at_most(max: f64) -> Range {
         Range { min: f64::NEG_INFINITY, max }

@@ -81,6 +81,20 @@ pub fn success_interval(successes: u64, cycles: u64, confidence: f64) -> Option<
     })
 }
 
+/// Returns the interval of [`success_interval`] for a number of events, without a floor for rare ones: if there are too many trials for the
+/// computation, a rare event is counted in fewer trials, and its rate is scaled down again. That is accurate while the rate stays small.
+#[expect(
+    clippy::cast_precision_loss,
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "they are counts"
+)]
+pub(crate) fn rare_event_interval(events: u64, count: u64, confidence: f64) -> Option<Interval> {
+    let fewer = ((MAX_TRIALS * CYCLES_PER_TRIAL) as u64).max(events.saturating_mul(100)).min(count);
+    let (Interval { low, high }, scale) = (success_interval(events, fewer, confidence)?, fewer as f64 / count as f64);
+    Some(Interval { low: low * scale, high: high * scale })
+}
+
 /// Compares a success rate with the required minimum, once, after the last cycle.
 ///
 /// A wrong `Passed` and a wrong `Failed` each have a chance of at most `(1 - confidence) / 2`. No number of successes shows a rate

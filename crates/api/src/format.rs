@@ -1,5 +1,6 @@
 //! Formats numbers with their units. Statuses and reports use the same functions, so that they show the same text.
 
+use crate::checkpoint::TimeRange;
 use crate::unit::{Dimension, Unit};
 
 /// Formats a number with about three significant digits.
@@ -103,4 +104,10 @@ pub fn interval(low: Option<f64>, high: Option<f64>, unit: &str) -> String {
         (None, Some(high)) => format!("at most {}", value(high, unit)),
         (None, None) => "too few values".to_owned(),
     }
+}
+
+/// Formats a time as in `from 2027-01-31 23:58:10 to 23:59:40 UTC`.
+pub fn time_range(TimeRange { from, until }: TimeRange) -> String {
+    let end = until.format(if from.date_naive() == until.date_naive() { "%T" } else { "%F %T" });
+    format!("from {} to {end} UTC", from.format("%F %T"))
 }

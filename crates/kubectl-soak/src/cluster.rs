@@ -218,6 +218,15 @@ impl Cluster {
         Ok(self.client.request::<DynamicObject>(request).await?.name_any())
     }
 
+    /// Creates or updates an object with a server-side apply, and returns its name. Fields that another client manages cause a conflict.
+    pub async fn apply<K: Resource<DynamicType = ()>>(&self, manifest: &Value) -> Result<String, ClusterError> {
+        let name = manifest["metadata"]["name"].as_str().unwrap_or_default();
+        let parameters = PatchParams::apply("kubectl-soak").validation_strict();
+        let request = kube::core::Request::new(K::url_path(&(), Some(&self.namespace)));
+        let request = request.patch(name, &parameters, &Patch::Apply(manifest)).map_err(kube::Error::BuildRequest)?;
+        Ok(self.client.request::<DynamicObject>(request).await?.name_any())
+    }
+
     pub fn not_found(&self, plural: &'static str, name: &str) -> ClusterError {
         ClusterError::NotFound { plural, name: name.to_owned(), namespace: self.namespace.clone() }
     }

@@ -25,9 +25,13 @@ spec:
     checks:
       - {name: lag, metric: steps.users.outputs.lag, unit: Milliseconds, statistic: Max, max: 2s}
       - {name: throughput, metric: steps.users.outputs.requests, per: phases.switch, statistic: Ratio, min: 100, minSamples: 20}
+      - {name: copes, metric: monitors.pods, statistic: FailureRate, window: 5m, during: {phase: switch, injection: kill-pod}, max: 50%}
+      - {name: calm, metric: monitors.pods, statistic: FailureRate, during: {faults: None}, max: 0%}
+      - {name: elsewhere, metric: monitors.pods, statistic: FailureRate, outside: {phase: switch, injection: kill-pod}, max: 0%}
       - name: slower
         metric: phases.switch
         statistic: Change
+        of: P95
         max: 10%
         accept: {reason: issue 412, until: "2027-01-31", max: 25%}
     coverage:

@@ -138,6 +138,39 @@ async fn record_and_report_show_what_fault_did_to_requests() {
 }
 
 #[tokio::test]
+async fn checks_tell_fault_from_calm_time_after_restart_of_operator() {
+    let web = Web::start("", json!({})).await;
+    let (fault, operator) = (web.unplug("12s").await, web.operator());
+    let http = json!({"requests": [{"name": "home", "url": "http://web/"}], "connectionLifetime": "200ms"});
+    let check = |name: &str, field: &str, value| json!({"name": name, "metric": "loads.web", "statistic": "FailureRate", "max": "20%", field: value});
+    let checks = [
+        check("calm", "during", json!({"faults": "None"})),
+        check("copes", "during", json!({"injection": "unplug"})),
+        check("worst", "window", json!("10s")),
+    ];
+    let sleep = |name: &str| json!({"name": name, "sleep": {"duration": "20s"}});
+    let steps = json!([sleep("before"), {"name": "unplug", "inject": {"template": fault}}, sleep("after")]);
+    let spec = json!({
+        "loads": [{"name": "web", "rate": 20, "minShare": "50%", "http": http}],
+        "phases": [{"name": "outage", "steps": steps}], "criteria": {"checks": checks},
+    });
+    web.namespace.create_run("timed", spec).await;
+    let is_after_fault = |run: &SoakRun| {
+        let phase = run.status.as_ref().and_then(|status| status.current_section.as_ref()?.phases.first());
+        phase.is_some_and(|phase| phase.steps[2].started_at.is_some())
+    };
+    web.namespace.wait_until("timed", "after the fault", is_after_fault).await;
+    drop(operator);
+    let _operator = web.operator();
+    let (run, _) = web.finished("timed", RunPhase::Failed).await;
+    let results = run.status.as_ref().unwrap().check_results();
+    let outcomes: Vec<&str> = results.iter().map(|it| it.status.outcome.as_str()).collect();
+    assert_eq!(outcomes, ["Succeeded", "Failed", "Failed"], "{results:#?}");
+    assert!(results[2].status.message.contains("in the worst 10s, from 20"), "{results:#?}");
+    web.namespace.delete().await;
+}
+
+#[tokio::test]
 async fn one_broken_pod_of_three_fails_third_of_requests() {
     let web = Web::start("listen 8081 http2;", json!({})).await;
     let broken = super::config("listen 8081 http2; return 503;");

@@ -49,7 +49,11 @@ enum OfflineBenchmark {
         cycles: Option<u64>,
     },
     /// Measure error rates of the statistics.
-    Verdicts,
+    Verdicts {
+        /// CSV file with measured durations of equal runs. Each line is `BENCHMARK,FORK,VALUE,...`, with values around 1.
+        #[arg(long)]
+        data: Option<PathBuf>,
+    },
     /// Measure the cost and the error rates of searches.
     Search,
     /// Measure the accuracy and the cost of the workers of loads.
@@ -113,7 +117,7 @@ async fn main() -> ExitCode {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let results = match Arguments::parse() {
         Arguments { offline: Some(OfflineBenchmark::Analysis { cycles }), .. } => analysis::measure(cycles),
-        Arguments { offline: Some(OfflineBenchmark::Verdicts), .. } => Ok(verdicts::measure()),
+        Arguments { offline: Some(OfflineBenchmark::Verdicts { data }), .. } => verdicts::measure(data.as_deref()),
         Arguments { offline: Some(OfflineBenchmark::Search), .. } => search::measure(),
         Arguments { offline: Some(OfflineBenchmark::Load(options)), .. } => load::measure(&options),
         Arguments { offline: Some(OfflineBenchmark::Fidelity(options)), .. } => load::fidelity::measure(&options),

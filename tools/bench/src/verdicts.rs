@@ -1,9 +1,11 @@
 //! Benchmark `verdicts`: error rates of the statistics for simulated runs with correlated values and groups of failures.
 
 mod shapes;
+mod stalls;
 
-use std::time::Instant;
+use std::{path::Path, time::Instant};
 
+use anyhow::Result;
 use fastrand::Rng;
 use soak_analysis::{
     Baseline, Changes, Direction, Goal, Interval, Measurement, Range, Samples, Search, Series, Sketch, Thresholds,
@@ -22,10 +24,12 @@ const CONFIDENCE: f64 = 0.95;
 /// Number of simulated runs for each result.
 const RUNS: u32 = 1_000;
 
-/// Runs the benchmark with fixed seeds. The typical case has an autocorrelation of 0.5 and ten metrics.
-pub fn measure() -> Results {
+/// Runs the benchmark with fixed seeds. The typical case has an autocorrelation of 0.5 and ten metrics. `data` is a file with real
+/// durations.
+pub fn measure(data: Option<&Path>) -> Result<Results> {
     let started = Instant::now();
     let mut results = Results::new("verdicts");
+    stalls::measure(&mut results, data)?;
     results.at_most("driftFalseAlarmRate", drift_alarms(10, |rng| noise(rng, 200, 0.5)), 0.05);
     results.at_most("comparisonFalseAlarmRate", comparison_alarms(10, 0.5, 0.0, 1), 0.05);
     results.at_most("changePointFalseAlarmRate", change_point_alarms(10, |rng| noise(rng, 100, 0.5)), 0.1);
@@ -76,7 +80,7 @@ pub fn measure() -> Results {
     measure_checks(&mut results);
     shapes::measure(&mut results);
     results.record("wall_seconds", rounded(started.elapsed().as_secs_f64()));
-    results
+    Ok(results)
 }
 
 /// Measures `criteria.checks`, whose statistics are computed from the limited data in the status.

@@ -77,6 +77,9 @@ pub struct Options {
     /// Manifest in `manifests`, such as `restarts`. Defaults to all.
     #[arg(long)]
     manifest: Option<String>,
+    /// CSV file with measured durations of equal runs, for `verdicts`. Each line is `BENCHMARK,FORK,VALUE,...`, with values around 1.
+    #[arg(long, value_name = "FILE")]
+    data: Option<std::path::PathBuf>,
 }
 
 impl Options {
@@ -172,6 +175,9 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
     }
     if name == "start" && !options.no_image {
         command.arg("--image").arg(operator_image::released()?);
+    }
+    if let Some(data) = options.data.as_ref().filter(|_| name == VERDICTS) {
+        command.arg("--data").arg(std::path::absolute(data)?);
     }
     if name == REPORT {
         command

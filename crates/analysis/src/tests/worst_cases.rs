@@ -132,13 +132,48 @@ fn slowdowns_of_any_shape_are_found() {
         ("every fifth cycle", cycles(|value, cycle| if cycle % 5.0 == 0.0 { 50.0 } else { value })),
         ("rising", cycles(|value, cycle| value + 10.0 + 0.4 * cycle)),
         ("second half", cycles(|value, cycle| if cycle > 25.0 { 20.0 } else { value })),
-        ("one stall", cycles(|value, cycle| if (cycle - 20.0).abs() < 0.5 { 300.0 } else { value })),
+        ("a tenth", cycles(|value, cycle| if cycle % 10.0 == 0.0 { 50.0 } else { value })),
     ] {
         let (change, measured, verdict) = judge(std::slice::from_ref(&usual), &after);
         assert_eq!((change, verdict), (Change::Higher, Failed), "{name}");
         assert!(measured.high - measured.low < 0.6, "{name}: {measured:?}");
         assert_eq!(judge(&[after], &usual).0, Change::Lower, "{name}");
     }
+}
+
+/// Returns 12 cycles of 4.0 to 4.2 s, of which one takes 24 s.
+fn with_slow_cycle(slow: u8) -> Vec<f64> {
+    (1..=12).map(|cycle| if cycle == slow { 24.0 } else { 4.0 + f64::from(cycle % 3) / 10.0 }).collect()
+}
+
+#[test]
+fn one_slow_cycle_is_named_and_proves_neither_difference_nor_drift() {
+    let usual = with_slow_cycle(0);
+    for slow in 1..=12 {
+        let values = with_slow_cycle(slow);
+        let (change, measured, verdict) = judge(std::slice::from_ref(&usual), &values);
+        assert_eq!((change, verdict, measured.outlier), (Change::Unclear, Verdict::Inconclusive, Some(24.0)), "{slow}");
+        let reversed = compare(&[(vec![&values], &usual)], &Thresholds::default())[0];
+        assert_eq!((reversed.change, reversed.outlier), (Change::Unclear, Some(24.0)), "{slow}");
+        assert_eq!(drift(&values).direction, Direction::NotDetected, "{slow}");
+        assert_ne!(growth(&samples(&values).series, at_most(0.0)).unwrap().verdict, Failed, "{slow}");
+    }
+    assert_ne!(growth(&samples(&with_slow_cycle(12)).series, at_most(0.0)).unwrap().verdict, Passed);
+}
+
+#[test]
+fn step_in_last_two_samples_of_pod_is_no_leak() {
+    for minutes in 12..100 {
+        let step = f64::from(minutes) - 2.5;
+        let series = pod(0..minutes.into(), 0, 0.0, |hour| if 60.0 * hour > step { 14.0 } else { 10.0 });
+        assert_ne!(growth(&series, at_most(0.0)).unwrap().verdict, Failed, "{minutes}");
+    }
+}
+
+#[test]
+fn enough_requests_prove_any_failure_rate_above_zero() {
+    let all = Samples { sketch: [(0.0, 1_800_000_000)].into_iter().collect(), ..samples(&[0.0; 60]) };
+    assert_eq!(all.share(0.95).unwrap().compare(at_most(1e-7).range, true), Passed);
 }
 
 #[test]
@@ -193,6 +228,24 @@ proptest! {
     fn higher_samples_never_turn_failed_growth_into_success((run, raised) in raised_runs(0.62)) {
         let judge = |values: &[f64]| growth(&samples(values).series, at_most(0.0)).unwrap();
         prop_assert!(judge(&run).verdict != Failed || judge(&raised).verdict != Passed, "{:?}, then {:?}", judge(&run), judge(&raised));
+    }
+
+    /// Without the changed values, the runs are equal and flat. So any finding would disappear with their removal.
+    #[test]
+    fn few_extreme_samples_never_make_finding(
+        seed in any::<u64>(), count in 10_usize..120, factor in prop_oneof![0.0..0.5, 2.0..1_000.0],
+        places in prop::collection::vec(any::<prop::sample::Index>(), 1..=3),
+    ) {
+        let mut rng = Rng::with_seed(seed);
+        let [usual, mut stalled] = [0; 2].map(|_| (0..count).map(|_| 100.0 + rng.f64() / 2.0).collect::<Vec<_>>());
+        for place in places {
+            stalled[place.index(count)] = 100.0 * factor;
+        }
+        let (change, _, verdict) = judge(std::slice::from_ref(&usual), &stalled);
+        prop_assert!(verdict != Failed && !matches!(change, Change::Higher | Change::Lower), "{change:?}, {verdict:?}");
+        prop_assert!(!matches!(judge(std::slice::from_ref(&stalled), &usual).0, Change::Higher | Change::Lower));
+        prop_assert_eq!(drift(&stalled).direction, Direction::NotDetected);
+        prop_assert_ne!(growth(&samples(&stalled).series, at_most(0.0)).unwrap().verdict, Failed);
     }
 
     #[test]

@@ -6,8 +6,9 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, RunPhase, RunState};
-use crate::spec::criteria::Statistic;
+use super::{Outcome, RunPhase, RunState, SampledTime};
+use crate::spec::criteria::{Percentile, Statistic};
+use soak_analysis::window::{Batch, Windows};
 
 /// Outcome of a check or a coverage condition, with its explanation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -41,6 +42,16 @@ pub struct Evidence {
     pub metric: String,
     /// Statistic that was checked. Unset for a coverage condition.
     pub statistic: Option<Statistic>,
+    /// Percentile whose change or growth was checked. Unset for the mean.
+    pub of: Option<Percentile>,
+    /// Time whose samples count, such as `outside of faults`. Empty for all time.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub during: String,
+    /// Worst window, to which the numbers belong. Only set for a check with a window.
+    pub window: Option<TimeRange>,
+    /// Up to 12 periods whose samples have failed the check, worst first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub periods: Vec<TimeRange>,
     /// Unit of the numbers, such as `s`, or `B` for bytes. Empty for plain numbers.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub unit: String,
@@ -58,7 +69,7 @@ pub struct Evidence {
     pub max: Option<f64>,
     /// Number of samples.
     pub samples: u64,
-    /// Mean of the samples, which later runs use as their baseline. Only set for the statistic `Change`.
+    /// Mean of the samples or the percentile in `of`, which later runs use as their baseline. Only set for the statistic `Change`.
     pub mean: Option<f64>,
     /// Name and mean of the run that started the baseline. Later runs pass it on, so that a slow creep stays visible. Only set for the
     /// statistic `Change`.
@@ -66,6 +77,34 @@ pub struct Evidence {
     /// Whether the check has succeeded only because of an accepted regression.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub accepted: bool,
+}
+
+impl Evidence {
+    /// Returns the [name of the quantity](quantity_name) that the check has measured.
+    pub fn quantity(&self) -> String {
+        quantity_name(&self.metric, self.of, &self.during)
+    }
+
+    /// Returns whether the numbers describe only a part of the run's time.
+    pub const fn is_partial(&self) -> bool {
+        self.window.is_some() || !self.during.is_empty()
+    }
+}
+
+/// Returns the name of a metric with its percentile and its time, such as `P99 of loads.shop.latency outside of faults`. Baselines are
+/// stored under this name.
+pub fn quantity_name(metric: &str, of: Option<Percentile>, during: &str) -> String {
+    let of = of.map(|of| format!("{of:?} of ")).unwrap_or_default();
+    format!("{of}{metric} {during}").trim_end().to_owned()
+}
+
+/// Time from a start to an end.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TimeRange {
+    /// Start of the time.
+    pub from: DateTime<Utc>,
+    /// End of the time.
+    pub until: DateTime<Utc>,
 }
 
 /// First run of a baseline.
@@ -83,7 +122,7 @@ pub struct Origin {
 pub struct BaselineData {
     /// Names of the runs, newest first.
     pub runs: Vec<String>,
-    /// Mean and number of samples in each run, by metric.
+    /// Mean or percentile and number of samples in each run, by [quantity](quantity_name).
     pub means: BTreeMap<String, Vec<(f64, u64)>>,
     /// Largest distance between two samples of a run, by metric. Summaries have none for monitors.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -120,6 +159,42 @@ pub struct OutputCycles {
     pub omitted: u32,
 }
 
+/// Samples of a check for which their time matters. The size doesn't depend on the length of the run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct TimedSamples {
+    /// Time of the latest evaluation of the monitor that the check has read, in milliseconds since 1970.
+    pub read_until: i64,
+    /// Time that the samples cover.
+    pub time: SampledTime,
+    /// All samples.
+    pub total: Batch,
+    /// Encoded series of their means, or of their percentiles for a growth.
+    pub series: String,
+    /// Samples that are too few for the next percentile of that series.
+    pub block: Batch,
+    /// Latest and worst windows.
+    pub windows: Windows,
+    /// Number of failed requests whose time is unknown.
+    pub unplaced_failures: u64,
+}
+
+/// Time of a phase or of a fault, in milliseconds since 1970.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Episode {
+    /// Name of the phase.
+    pub phase: String,
+    /// Name of the step or injection of a fault.
+    pub step: Option<String>,
+    /// Start of the phase or of the step.
+    pub from: i64,
+    /// Time from which the fault was active.
+    pub injected_at: Option<i64>,
+    /// End of the phase or of the step. Unset while it is active.
+    pub until: Option<i64>,
+}
+
 /// State of all checks and coverage conditions of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -131,6 +206,12 @@ pub struct ChecksState {
     /// Samples that replace those in `samples` if the operator restarts during the current cycle.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub provisional_samples: BTreeMap<String, ProvisionalSamples>,
+    /// Samples of the checks for which their time matters, by the name of their check.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub timed_samples: BTreeMap<String, TimedSamples>,
+    /// Latest phases and faults that checks select. Samples arrive late, and a step forgets its times when it starts again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub episodes: Vec<Episode>,
     /// Cycles with and without the output, by the name of its check.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub output_cycles: BTreeMap<String, OutputCycles>,

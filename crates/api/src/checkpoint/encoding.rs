@@ -32,7 +32,10 @@ fn version(status: &RunState) -> u32 {
     let repeats_fault = phases.flat_map(|phase| &phase.steps).any(|step| step.repetitions.is_some());
     let has_loads = !status.loads.is_empty();
     let has_setup_outputs = status.setup_steps.iter().any(|step| !step.outputs.is_empty());
-    if has_loads || repeats_fault || has_setup_outputs { 2 } else { 1 }
+    let has_new_checks = status.checks.as_ref().is_some_and(|checks| {
+        !checks.timed_samples.is_empty() || checks.results.iter().any(|result| result.evidence.of.is_some())
+    });
+    if has_loads || repeats_fault || has_setup_outputs || has_new_checks { 2 } else { 1 }
 }
 
 /// Returns the checkpoint of a state. If it is too long, provisional samples, messages of earlier attempts, and details of
@@ -62,6 +65,11 @@ pub(crate) fn write(status: &RunState) -> serde_json::Result<String> {
         return Ok(text);
     }
     short.loads.iter_mut().for_each(LoadStatus::drop_details);
+    for samples in short.checks.iter_mut().flat_map(|checks| checks.timed_samples.values_mut()) {
+        samples.total.drop_details();
+        samples.block.drop_details();
+        samples.windows.drop_details();
+    }
     short
         .current_section
         .iter_mut()

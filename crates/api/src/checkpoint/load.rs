@@ -258,6 +258,8 @@ pub struct LoadStatus {
     pub activation: Option<Activation>,
     /// Whether the last cycle has finished, so that a load in `spec.loads` is no longer requested.
     pub is_over: bool,
+    /// Whether no check, expression or threshold reads the results.
+    pub is_unjudged: bool,
     /// Whether the first requests have shown that the load is set up correctly.
     pub has_worked: bool,
     /// Until then, whether a request with each name has succeeded.

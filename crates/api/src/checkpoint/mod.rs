@@ -32,7 +32,8 @@ mod section;
 
 pub use cause::Cause;
 pub use check::{
-    BaselineData, CheckResult, CheckStatus, ChecksState, Evidence, Origin, OutputCycles, ProvisionalSamples,
+    BaselineData, CheckResult, CheckStatus, ChecksState, Episode, Evidence, Origin, OutputCycles, ProvisionalSamples,
+    TimeRange, TimedSamples, quantity_name,
 };
 pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
 pub use encoding::{CheckpointError, LATEST_VERSION};

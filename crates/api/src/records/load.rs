@@ -151,6 +151,9 @@ pub struct LoadRecord {
     /// Text of a recent exception of the script.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_exception: Option<String>,
+    /// Whether no check, expression or threshold has read the results. Only set in summaries.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unjudged: bool,
     /// Effects of the faults. Only set in the records of sections.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<FaultImpact>,
@@ -178,6 +181,7 @@ impl LoadRecord {
             lost_workers: results.lost_workers,
             last_error: results.last_error.clone(),
             last_exception: results.last_exception.clone(),
+            unjudged: false,
             faults: Vec::new(),
             timeline: Vec::new(),
         }
@@ -185,7 +189,11 @@ impl LoadRecord {
 
     /// Creates the record of all results of a load.
     pub fn for_summary(load: &LoadStatus) -> Self {
-        Self { timeline: load.timeline.points().iter().map(Into::into).collect(), ..Self::new(load, &load.totals) }
+        Self {
+            unjudged: load.is_unjudged,
+            timeline: load.timeline.points().iter().map(Into::into).collect(),
+            ..Self::new(load, &load.totals)
+        }
     }
 
     /// Returns the results of all requests and of each name, each with the start of its metrics.

@@ -10,6 +10,7 @@ mod from_status;
 mod history;
 mod index;
 mod load;
+mod meaning;
 mod measurements;
 mod monitor;
 mod provenance;
@@ -27,6 +28,7 @@ pub use evidence::{EventRecord, EvidenceRecord, MatchedLine, PodContainerRecord,
 pub use history::{CycleHistory, FaultCounts, Period};
 pub use index::{Index, IndexSchema, IndexedFile};
 pub use load::{FaultImpact, Figures, LoadRecord, PointRecord, RequestsRecord};
+pub use meaning::{describe_untested, find_untested};
 pub use measurements::MetricValues;
 pub use monitor::{AlertRecord, BucketRecord, MonitorRecord, SeriesRecord};
 pub use provenance::{CrdVersion, ObjectState, Provenance, Snapshot, SnapshotTrigger};

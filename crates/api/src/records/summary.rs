@@ -14,6 +14,7 @@ use super::{
 use crate::{
     Reason,
     checkpoint::{Cause, CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase},
+    spec::criteria::Percentile,
 };
 
 /// Version of [`SummaryRecord`]. Fields can be added within a version, but not changed or removed.
@@ -84,6 +85,17 @@ pub struct MetricSummary {
 }
 
 impl MetricSummary {
+    /// Returns a percentile, or else the mean.
+    pub const fn statistic(&self, percentile: Option<Percentile>) -> f64 {
+        match percentile {
+            None => self.mean,
+            Some(Percentile::P50) => self.p50,
+            Some(Percentile::P90) => self.p90,
+            Some(Percentile::P95) => self.p95,
+            Some(Percentile::P99) => self.p99,
+        }
+    }
+
     fn is_finite(&self) -> bool {
         [self.mean, self.min, self.max, self.p50, self.p90, self.p95, self.p99, self.relative_error]
             .iter()

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
+    Duration,
     records::RunRef,
     spec::step::{MAX_EXPRESSION_BYTES, schema},
     unit::Unit,
@@ -35,7 +36,7 @@ pub struct Criteria {
     /// criteria. A run with `checks` can fail early, but never succeeds early.
     #[serde(default, skip_serializing_if = "EarlyStop::is_never")]
     pub early_stop: EarlyStop,
-    /// Thresholds for metrics over the whole run. If a check fails, the run fails. If a check has too few samples, the run is inconclusive.
+    /// Thresholds for metrics. If a check fails, the run fails. If a check has too few samples, the run is inconclusive.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MAX_CHECKS))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
@@ -50,7 +51,7 @@ pub struct Criteria {
     pub baseline: Option<Box<Baseline>>,
 }
 
-/// Thresholds for a statistic of a metric over the whole run.
+/// Thresholds for a statistic of a metric.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
@@ -70,6 +71,14 @@ pub struct Check {
     /// Statistic that is compared with the thresholds: `Min`, `Max`, `Mean`, `Sum`, `P50`, `P90`, `P95`, `P99`, `Ratio`, `FailureRate`,
     /// `TransientFailureRate`, `GrowthPerHour`, or `Change` since the baseline.
     pub statistic: Statistic,
+    /// Percentile whose `Change` or `GrowthPerHour` is checked: `P50`, `P90`, `P95` or `P99`. Defaults to the mean.
+    pub of: Option<Percentile>,
+    /// Length of the periods that must each meet the thresholds, such as `5m`. Only for loads and monitors. Defaults to the whole run.
+    pub window: Option<Duration>,
+    /// Time whose samples count. Only for loads and monitors. Defaults to all time.
+    pub during: Option<During>,
+    /// Time whose samples don't count. Only for loads and monitors.
+    pub outside: Option<Outside>,
     /// Unit of the samples of an output or a monitor, such as `Milliseconds`, `Mebibytes`, `Percent` (0 to 100) or `Fraction` (0 to 1).
     /// Defaults to the unit in which the name of the metric ends.
     pub unit: Option<Unit>,
@@ -86,6 +95,71 @@ pub struct Check {
     pub min_samples: Option<u32>,
     /// Known regression, for which other thresholds apply until a date.
     pub accept: Option<AcceptedRegression>,
+}
+
+/// Time in which all of the given conditions hold. A fault includes its recovery.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct During {
+    /// Name of a phase.
+    #[schemars(length(min = 1, max = 100))]
+    pub phase: Option<String>,
+    /// Name of an entry in `injections`, or of an `inject` step.
+    #[schemars(length(min = 1, max = 100))]
+    pub injection: Option<String>,
+    /// `Any` for the time of all faults, or `None` for the time without a fault.
+    pub faults: Option<Faults>,
+}
+
+/// Time of a phase and of a fault. A fault includes its recovery.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Outside {
+    /// Name of a phase.
+    #[schemars(length(min = 1, max = 100))]
+    pub phase: Option<String>,
+    /// Name of an entry in `injections`, or of an `inject` step.
+    #[schemars(length(min = 1, max = 100))]
+    pub injection: Option<String>,
+}
+
+/// Faults that are active.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Faults {
+    /// At least one fault is active.
+    Any,
+    /// No fault is active.
+    None,
+}
+
+/// Statistic that is a percentile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Percentile {
+    /// Median.
+    P50,
+    /// 90th percentile.
+    P90,
+    /// 95th percentile.
+    P95,
+    /// 99th percentile.
+    P99,
+}
+
+impl Percentile {
+    /// Returns the same percentile as a statistic.
+    pub const fn statistic(self) -> Statistic {
+        match self {
+            Self::P50 => Statistic::P50,
+            Self::P90 => Statistic::P90,
+            Self::P95 => Statistic::P95,
+            Self::P99 => Statistic::P99,
+        }
+    }
+
+    /// Returns the share of the samples below the percentile.
+    pub fn quantile(self) -> f64 {
+        self.statistic().quantile().unwrap_or_default()
+    }
 }
 
 /// Number that summarizes the samples of a metric.
@@ -116,7 +190,7 @@ pub enum Statistic {
     TransientFailureRate,
     /// Increase of the samples per hour.
     GrowthPerHour,
-    /// Increase of the mean, as a share of the mean of the baseline.
+    /// Increase of the mean or of a percentile, as a share of its value in the baseline.
     Change,
 }
 

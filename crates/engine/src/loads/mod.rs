@@ -15,12 +15,12 @@ mod ticks;
 mod verdict;
 mod workers;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use chrono::{DateTime, Utc};
 
 use super::Context;
-use soak_analysis::load::{MAX_NAMES, MAX_THRESHOLDS, OTHER, Tally};
+use soak_analysis::load::{MAX_NAMES, MAX_THRESHOLDS, OTHER, Tally, Tick};
 use soak_api::{
     Reason, RunState,
     checkpoint::{Activation, Cause, LoadAttempt, LoadResults, LoadStatus, PhaseStatus, Slot, StepState},
@@ -73,6 +73,8 @@ struct Decision<'a, 'c> {
     activation: &'a mut Activation,
     /// Results that this decision adds.
     added: LoadResults,
+    /// Ticks that these results come from.
+    ticks: Vec<Arc<Tick>>,
     /// Faults that have started in the current section.
     faults: &'a [impact::Fault],
     /// Phases that have started in the current section.
@@ -88,6 +90,8 @@ struct Decision<'a, 'c> {
 pub(crate) struct Counted<'a> {
     pub load: &'a str,
     pub results: LoadResults,
+    /// Ticks that the results come from, oldest first. The results also include ticks that a node has rotated away.
+    pub ticks: Vec<Arc<Tick>>,
     /// Second at which the last counted tick ended.
     pub until: Option<i64>,
     /// Whether no further requests follow.
@@ -133,6 +137,7 @@ fn advance_load<'a>(
     let used_conditions = scripts::count_conditions(others.flat_map(|load| load.thresholds.values()));
     let awaited = awaited_time(status);
     let load = &mut status.loads[index];
+    load.is_unjudged = load.thresholds.is_empty() && !plan.judges(&load.name);
     let new = || Activation {
         step: attempt,
         slots: vec![Slot::default(); load_plan.workers as usize],
@@ -150,6 +155,7 @@ fn advance_load<'a>(
         load,
         activation: &mut activation,
         added,
+        ticks: Vec::new(),
         faults: &faults,
         phases: status.current_section.as_ref().map_or(&[], |section| &section.phases),
         free_names,
@@ -163,7 +169,7 @@ fn advance_load<'a>(
         decision.check_progress();
     }
     decision.meet(demand, &mut status.started_workers);
-    let added = decision.added;
+    let Decision { added, ticks, .. } = decision;
     load.totals.merge(&added);
     load.section.merge(&added);
 
@@ -181,7 +187,7 @@ fn advance_load<'a>(
         let cause = failure.cause.or(Cause::Load { load });
         crate::terminate_for(cause, status, Reason::LoadFailed, &message, context);
     }
-    Some(Counted { load: &load_plan.name, results: added, until: counted_until, is_last: is_dropped })
+    Some(Counted { load: &load_plan.name, results: added, ticks, until: counted_until, is_last: is_dropped })
 }
 
 /// Returns what the run wants from a load, and the key of its step while that is live.

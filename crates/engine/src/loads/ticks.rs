@@ -37,8 +37,8 @@ impl Decision<'_, '_> {
         let observations = self.context.observations;
         let slots = self.activation.slots.iter().enumerate();
         let workers = slots.filter_map(|(index, slot)| Some((index, slot.worker.as_ref()?)));
-        let mut ticks: Vec<(usize, &Tick)> = workers
-            .flat_map(|(index, worker)| fresh(worker, observations).iter().map(move |tick| (index, &**tick)))
+        let mut ticks: Vec<(usize, &Arc<Tick>)> = workers
+            .flat_map(|(index, worker)| fresh(worker, observations).iter().map(move |tick| (index, tick)))
             .collect();
         let is_due = is_complete || self.has_urgent_ticks() || self.next_update() <= self.context.now;
         if !is_due {
@@ -90,13 +90,13 @@ impl Decision<'_, '_> {
         !must_wait
     }
 
-    fn add_tick(&mut self, index: usize, tick: &Tick) {
+    fn add_tick(&mut self, index: usize, tick: &Arc<Tick>) {
         if let Some(user) = tick.needs_user {
             return self.change_user(index, user.get());
         }
         let slot = &mut self.activation.slots[index];
         let Some(worker) = &mut slot.worker else { return };
-        let point = Point::from(tick);
+        let point = Point::from(&**tick);
         // The worker's totals include the ticks that its node has rotated away.
         let missed = |total: u64, counted: u64, current: u64| total.saturating_sub(counted).saturating_sub(current);
         let requests = missed(tick.totals.requests, worker.totals.requests, point.tally.requests);
@@ -124,6 +124,7 @@ impl Decision<'_, '_> {
                 self.add_requests(OTHER, &Tally { requests, failures, causes, ..Tally::default() });
             }
             self.add_results(tick);
+            self.ticks.push(tick.clone());
             self.add_thresholds(tick);
             if impact::overlap(self.faults, tick.from, tick.until) > 0 {
                 self.added.in_faults.merge(Totals { requests: point.tally.requests, failures: point.tally.failures });

@@ -28,7 +28,7 @@ pub(crate) struct Unjudged {
 }
 
 pub(crate) fn find_unjudged_failure(plan: &Plan, status: &RunState) -> Option<Unjudged> {
-    let mut loads = status.loads.iter().filter(|load| load.thresholds.is_empty() && !plan.judges(&load.name));
+    let mut loads = status.loads.iter().filter(|load| load.thresholds.is_empty() && !plan.judges_calm_time(&load.name));
     loads.find_map(|load| {
         let (total, in_faults) = (load.totals.total(), load.totals.in_faults);
         let attempts = if sends_no_requests(load) { load.totals.started } else { total.requests };

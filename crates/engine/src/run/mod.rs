@@ -222,7 +222,7 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     if !status.validated && status.termination.is_none() {
         return validate(status, context);
     }
-    checks::add_loads(plan, &loads::advance(plan, status, context), status, context);
+    checks::add_recent(plan, &loads::advance(plan, status, context), status, context);
     if status.current_section.is_some() {
         check_active_deadline(plan, status, context);
         return section::advance(plan, status, context);

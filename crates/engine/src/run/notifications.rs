@@ -217,7 +217,10 @@ fn find_new(before: &RunState, status: &RunState, context: &Context<'_>) -> Vec<
             RunPhase::Failed => Severity::Critical,
             _ => Severity::Warning,
         };
-        let message = format!("Run finished as {}: {message}", status.phase.as_str());
+        let note = if status.lacks_verdict() { " (no verdict)" } else { "" };
+        let untested = soak_api::records::describe_untested(&status.untested()).map(|line| format!(". {line}"));
+        let message =
+            format!("Run finished as {}{note}: {message}{}", status.phase.as_str(), untested.unwrap_or_default());
         let record = failed_section(&reason, status);
         found.push(Notification { record, ..new(NotificationKind::RunFinished, severity, reason, &message) });
     }

@@ -204,7 +204,7 @@ fn check_or_expression_decides_about_its_load_and_verdict_names_failing_request(
 
 #[test]
 fn only_outputs_of_load_step_judge_it() {
-    for (expression, unjudged) in [("steps.spike.succeeded", 1), ("steps.spike.outputs.failures == 0", 0)] {
+    for (expression, unjudged) in [("steps.spike.attempt == 1", 1), ("steps.spike.outputs.failures == 0", 0)] {
         let steps = json!([
             {"name": "spike", "load": load(json!({"duration": "1m"}))},
             {"name": "judge", "assert": {"conditions": [{"expression": expression}]}},

@@ -133,6 +133,8 @@ pub struct World {
     pub workers: BTreeMap<u32, Worker>,
     /// Time in which the requests of workers fail.
     pub downtime: Option<Range<DateTime<Utc>>>,
+    /// Returns the milliseconds that a request takes, from the number of its tick and its number in the tick.
+    pub latency: fn(u64, u64) -> u64,
     /// The search for all states clones the simulation, but never the plan.
     plan: Arc<Result<Plan, PlanError>>,
     /// Spec and plan with which the active run attempt has started, if the spec was changed since then.
@@ -192,6 +194,7 @@ impl World {
             monitors: BTreeMap::new(),
             workers: BTreeMap::new(),
             downtime: None,
+            latency: |_, request| 10 * request,
             plan,
             started_with: None,
         }

@@ -27,7 +27,8 @@ pub(super) async fn compare(
         warn_about_missing_records(records);
         warn_about_failed_cycles(run, records);
     }
-    let rows = report::compare(&report::series(&old.cycles), &report::series(&new.cycles), report::SIGNIFICANCE);
+    let [earlier, later] = [&old, &new].map(|run| report::series(&run.cycles));
+    let rows = report::compare_runs([&old, &new], [&earlier, &later], report::SIGNIFICANCE);
     if json {
         print_data(&rows, DataFormat::Json)?;
     } else {

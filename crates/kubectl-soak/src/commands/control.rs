@@ -20,22 +20,13 @@ use crate::{
     output::print::{print, warn},
     report::{self, RunRecords},
 };
-use soak_api::{Duration, Reason, RunState, checkpoint::RunPhase};
+use soak_api::{Duration, RunState, checkpoint::RunPhase};
 
 /// Exit code for a run that failed.
 pub(super) const FAILED: u8 = 3;
 
 /// Exit code for a run that says nothing about the system under test.
 pub(super) const NO_VERDICT: u8 = 4;
-
-/// Reasons of failed runs whose system under test did not meet its criteria.
-const VERDICT_REASONS: [Reason; 5] = [
-    Reason::CriteriaNotMet,
-    Reason::FailurePolicyExceeded,
-    Reason::AlertFiring,
-    Reason::DeadlineExceeded,
-    Reason::CleanupFailed,
-];
 
 /// Changes fields that control a run, and prints the result like kubectl.
 pub(super) async fn control(cluster: &Cluster, run: &str, spec: Value, result: &str) -> Result<ExitCode, CliError> {
@@ -104,7 +95,7 @@ pub(super) async fn wait_for_verdict(
 pub(super) fn verdict_code(status: &RunState) -> u8 {
     match status.phase {
         RunPhase::Succeeded => 0,
-        RunPhase::Failed if VERDICT_REASONS.contains(&status.reason) => FAILED,
+        RunPhase::Failed if status.reason.judges_system() => FAILED,
         _ => NO_VERDICT,
     }
 }
@@ -139,5 +130,5 @@ pub(super) fn write_files(output: &Path, files: Vec<(&str, String)>) -> Result<(
 
 /// Prints the first sentence of a report to standard error, so that scripts still find the progress and the paths on standard output.
 fn print_cause(report: &report::Report) {
-    warn(format_args!("{}: {}", report::format::verdict(report.verdict.phase), report.cause));
+    warn(format_args!("{}: {}", report::format::verdict(report), report.cause));
 }

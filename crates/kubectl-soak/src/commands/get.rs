@@ -217,7 +217,11 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
     for (name, value) in summary(run, &status, now) {
         if !value.is_empty() {
             let value = screen::wrap(&clean(&value), 14, columns);
-            let style = if name == "Phase" { style(status.phase.as_str()) } else { Style::new() };
+            let style = match name {
+                "Phase" if status.lacks_verdict() => AnsiColor::Magenta.on_default(),
+                "Phase" => style(status.phase.as_str()),
+                _ => Style::new(),
+            };
             // Writing to a string doesn't fail.
             let _ = writeln!(text, "{:<14}{style}{value}{style:#}", format!("{name}:"));
         }
@@ -280,7 +284,7 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
 }
 
 /// Returns the fields at the top of the view.
-fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static str, String); 10] {
+fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static str, String); 11] {
     let attempt = if status.attempt > 1 { format!(" (attempt {})", status.attempt) } else { String::new() };
     let counts = &status.cycles;
     let inconclusive =
@@ -290,7 +294,10 @@ fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static s
     let end = status.finished_at.unwrap_or(now);
     [
         ("Run", format!("{}/{}", run.namespace().unwrap_or_default(), run.name_any())),
-        ("Phase", format!("{}{attempt}", status.phase.as_str())),
+        (
+            "Phase",
+            format!("{}{}{attempt}", status.phase.as_str(), if status.lacks_verdict() { " (No verdict)" } else { "" }),
+        ),
         (
             "Message",
             [&*status.reason, &*status.message]
@@ -299,6 +306,7 @@ fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static s
                 .collect::<Vec<_>>()
                 .join(": "),
         ),
+        ("Not tested", status.untested().join(", ")),
         (
             "Cycles",
             if status.progress.is_empty() {

@@ -27,7 +27,7 @@ use crate::{
     report,
 };
 use soak_api::{
-    Duration, SoakSearch,
+    Duration, SoakSearch, SoakTemplate,
     status::search::{SearchPhase, SoakSearchStatus},
 };
 
@@ -40,7 +40,7 @@ pub(super) struct Options {
     /// Name of the template of the runs. Requires one of the four questions.
     #[arg(required_unless_present = "filename", requires = "question")]
     template: Option<String>,
-    /// YAML or JSON file with the search, or - for standard input.
+    /// YAML or JSON file with the search and optionally its template, or - for standard input.
     #[arg(short, long, value_name = "FILE", conflicts_with_all = ["template", "question", "set", "cycles"])]
     filename: Option<PathBuf>,
     /// Question for the first bad value of a parameter. The values are in order, from good to bad.
@@ -127,10 +127,10 @@ pub(super) fn is_search(argument: &str) -> bool {
 }
 
 impl Options {
-    fn manifest(&self) -> Result<Value, CliError> {
-        let mut search = match &self.filename {
+    fn manifests(&self) -> Result<Manifests, CliError> {
+        let Manifests { mut search, templates } = match &self.filename {
             Some(path) => from_file(path)?,
-            None => self.question(),
+            None => Manifests { search: self.question(), templates: Vec::new() },
         };
         if let Some(runs) = self.max_runs {
             search["spec"]["maxRuns"] = runs.into();
@@ -138,7 +138,7 @@ impl Options {
         if let Some(duration) = self.max_duration {
             search["spec"]["maxDuration"] = json!(duration);
         }
-        Ok(start::customize(search, self.name.clone(), self.service_account.clone()))
+        Ok(Manifests { search: start::customize(search, self.name.clone(), self.service_account.clone()), templates })
     }
 
     fn question(&self) -> Value {
@@ -172,16 +172,24 @@ impl Options {
     }
 }
 
-fn from_file(path: &Path) -> Result<Value, CliError> {
-    match &manifest::read(&[path.to_owned()])?[..] {
-        [only]
-            if only.value["kind"] == "SoakSearch"
-                && ["metadata", "spec"].iter().all(|it| only.value[it].is_object()) =>
+/// Search with the templates in its file.
+struct Manifests {
+    search: Value,
+    templates: Vec<Value>,
+}
+
+fn from_file(path: &Path) -> Result<Manifests, CliError> {
+    let objects = manifest::read(&[path.to_owned()])?.into_iter().map(|it| start::without_server_fields(it.value));
+    let (templates, others): (Vec<_>, Vec<_>) =
+        objects.partition(|it| it["kind"] == "SoakTemplate" && it["metadata"]["name"].is_string());
+    match <[Value; 1]>::try_from(others) {
+        Ok([search])
+            if search["kind"] == "SoakSearch" && ["metadata", "spec"].iter().all(|it| search[it].is_object()) =>
         {
-            Ok(start::without_server_fields(only.value.clone()))
+            Ok(Manifests { search, templates })
         }
         _ => Err(CliError::InvalidRun(format!(
-            "{} must contain one SoakSearch; create other objects with `kubectl create -f`",
+            "{} must contain one SoakSearch, and can contain its SoakTemplate; create other objects with `kubectl create -f`",
             path.display()
         ))),
     }
@@ -189,11 +197,21 @@ fn from_file(path: &Path) -> Result<Value, CliError> {
 
 /// Creates a search, and follows it unless the options say otherwise.
 pub(super) async fn start(cluster: &Cluster, options: Options) -> Result<ExitCode, CliError> {
-    let search = options.manifest()?;
-    let cluster = cluster.with_namespace_of(&search);
-    start::check_template(&cluster, &search["spec"]["runTemplate"]).await?;
+    let Manifests { search, templates } = options.manifests()?;
+    let (cluster, run) = (cluster.with_namespace_of(&search), &search["spec"]["runTemplate"]);
+    if !templates.iter().any(|template| template["metadata"]["name"] == run["spec"]["templateRef"]["name"]) {
+        start::check_template(&cluster, run).await?;
+    }
     if options.dry_run {
+        for template in &templates {
+            print_data(template, DataFormat::Yaml)?;
+            print("---\n")?;
+        }
         return print_data(&search, DataFormat::Yaml).map(|()| ExitCode::SUCCESS);
+    }
+    for template in &templates {
+        let name = cluster.with_namespace_of(template).apply::<SoakTemplate>(template).await?;
+        print(&format!("soaktemplate.soak.dev/{name} applied\n"))?;
     }
     let name = cluster.create::<SoakSearch>(search).await?;
     print(&format!("soaksearch.soak.dev/{name} created\n"))?;
@@ -299,7 +317,7 @@ mod tests {
         let words = ["kubectl-soak", "search", "--name=s"].into_iter().chain(line.split(' '));
         let parsed = Arguments::try_parse_from(words).map_err(|error| error.to_string())?;
         let Command::Cluster(ClusterCommand::Search(options)) = parsed.command else { unreachable!() };
-        Ok(options.manifest().unwrap())
+        Ok(options.manifests().map(|it| it.search).unwrap())
     }
 
     #[test]

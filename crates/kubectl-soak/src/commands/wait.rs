@@ -12,6 +12,7 @@ use crate::{
 use soak_api::{
     Reason, RunState, SoakRun,
     checkpoint::{AlertState, RunPhase},
+    records::describe_untested,
 };
 
 /// Time after which the caller is called again although the run has not changed, because remaining times have.
@@ -21,7 +22,11 @@ pub const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 pub async fn wait(cluster: &Cluster, name: &str, timeout: Option<Duration>) -> Result<SoakRun, CliError> {
     let mut printed = String::new();
     let finished = follow(cluster, name, async |run| {
-        let line = progress(&run.status.clone().unwrap_or_default());
+        let status = run.status.clone().unwrap_or_default();
+        if let Some(line) = describe_untested(&status.untested()) {
+            print(&format!("{line}\n"))?;
+        }
+        let line = progress(&status);
         if line != printed {
             print(&format!("{line}\n"))?;
             printed = line;
@@ -78,6 +83,7 @@ pub fn progress(status: &RunState) -> String {
     let explains = phase.is_final() || (is_waiting && !message.is_empty());
     let last_cycle = status.recent_cycles.last().filter(|cycle| !cycle.reason.is_empty());
     let detail = match (&status.termination, last_cycle) {
+        _ if status.lacks_verdict() => format!(": No verdict: {cause}: {message}"),
         _ if explains => format!(": {cause}: {message}"),
         (Some(termination), _) => format!(": finishing: {}", termination.reason),
         (None, Some(cycle)) => format!(": cycle {}: {}", cycle.number, cycle.reason),
@@ -129,7 +135,7 @@ mod tests {
         let status = |phase: &str, token: &str| json!({"phase": phase, "rerunToken": token, "progress": "1/1"});
         let cluster = cluster(&[status("Succeeded", "1"), status("Running", "2"), status("Failed", "2")]);
         let status = wait(&cluster, "nightly", Some(Duration::from_secs(20))).await.unwrap().status.unwrap();
-        assert_eq!(progress(&status), "Failed, 1/1 cycles, 0 failed: : ");
+        assert_eq!(progress(&status), "Failed, 1/1 cycles, 0 failed: No verdict: : ");
     }
 
     #[tokio::test]

@@ -250,7 +250,11 @@ fn describe(schema: &Value, error: &ValidationError<'_>) -> Vec<PlanError> {
         {
             format!("{value} has no unit; write a duration such as {value}s or {value}m")
         }
-        ValidationErrorKind::Type { .. } if accepted == "string" && (value.is_number() || value.is_boolean()) => {
+        ValidationErrorKind::Type { .. } if accepted == "string" && value.is_boolean() => {
+            let words = if *value == true { r#""y", "yes", "on" or "true""# } else { r#""n", "no", "off" or "false""# };
+            format!("must have the type string; write {words} in quotes, because YAML reads them as {value}")
+        }
+        ValidationErrorKind::Type { .. } if accepted == "string" && value.is_number() => {
             format!("must have the type string; write \"{value}\" in quotes")
         }
         ValidationErrorKind::Pattern { pattern } if pattern == TIME => {
@@ -324,6 +328,14 @@ mod tests {
             jsonschema::validator_for(schema).unwrap_or_else(|error| panic!("{kind}: {error}"));
             check_rules(schema);
         }
+    }
+
+    #[test]
+    fn word_that_yaml_reads_as_boolean_is_named() {
+        let problems = check(
+            &serde_json::json!({"apiVersion": "soak.dev/v1alpha1", "kind": "SoakRun", "metadata": {"name": "a"}, "spec": {"serviceAccountName": false}}),
+        );
+        assert!(problems.iter().any(|it| it.problem.contains(r#"write "n", "no""#)), "{problems:?}");
     }
 
     #[test]

@@ -50,6 +50,7 @@ pub(crate) fn format_comparison(rows: &[ComparisonReport]) -> String {
     let count = |verdicts: &[ChangeVerdict]| rows.iter().filter(|row| verdicts.contains(&row.verdict)).count();
     let tails =
         rows.iter().filter(|row| format::is_tail(row)).filter_map(|row| format::describe_change(row, "the first run"));
+    let tails = tails.chain(rows.iter().filter_map(format::describe_outlier));
     format!(
         "{}\n{}{} of {} metrics changed, {} did not change, {} are inconclusive.\n",
         format_table(&header, &body),

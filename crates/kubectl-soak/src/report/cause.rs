@@ -143,8 +143,8 @@ pub(super) fn monitor_of<'a>(run: &'a RunRecords, metric: &'a str) -> Option<(&'
 }
 
 fn describe_check(report: &Report, run: &RunRecords, CheckResult { status, evidence }: &CheckResult) -> String {
-    let described =
-        exceeded(evidence).and_then(|(value, max)| match (evidence.statistic?, load_of(report, &evidence.metric)) {
+    let described = exceeded(evidence).filter(|_| !evidence.is_partial()).and_then(|(value, max)| {
+        match (evidence.statistic?, load_of(report, &evidence.metric)) {
             (Statistic::FailureRate, Some((load, ""))) => Some(describe_errors(load, value, max)),
             (Statistic::GrowthPerHour, None) => describe_leak(report, evidence, value, max),
             _ => {
@@ -155,7 +155,8 @@ fn describe_check(report: &Report, run: &RunRecords, CheckResult { status, evide
                     counted(count_matches(monitor), "matching line")
                 ))
             }
-        });
+        }
+    });
     described.unwrap_or_else(|| format!("check {} failed: {}", status.name, status.message))
 }
 

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use soak_api::{
-    checkpoint::{Cause, CheckResult, CycleCounts, Outcome, SectionKind},
+    checkpoint::{Cause, CheckResult, CycleCounts, Outcome, SectionKind, TimeRange},
     records::{
         AlertRecord, Environment, FaultCounts, FaultImpact, LoadRecord, Provenance, RunRef, SuccessRate, Verdict,
     },
@@ -100,11 +100,46 @@ pub struct MetricReport {
 
 /// Results of a load over the whole run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct LoadReport {
     /// Results of all requests, without the timeline.
     pub results: LoadRecord,
     /// Effects of the faults in the stored records. The fault with the most failed requests comes first.
     pub faults: Vec<FaultReport>,
+    /// Period in which the latency was furthest above its usual value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slow_period: Option<BadPeriod>,
+    /// The same for the share of failed requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failing_period: Option<BadPeriod>,
+    /// Percentile of the latency that rises most over the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decay: Option<Decay>,
+}
+
+/// Period in which a figure of a load was at least three times as high as usual. Percentiles are within 7 %.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct BadPeriod {
+    /// Time of the period.
+    #[serde(flatten)]
+    pub time: TimeRange,
+    /// Percentile of the latency, or `FailureRate`.
+    pub statistic: Statistic,
+    /// Highest value in the period, in seconds or as a fraction.
+    pub worst: f64,
+    /// Median of the values of the whole run.
+    pub usual: f64,
+    /// Number of further such periods.
+    pub others: usize,
+}
+
+/// Rise of the latency of a load until the end of the run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Decay {
+    /// Percentile of the latency.
+    pub statistic: Statistic,
+    /// Rise of the percentile, in seconds.
+    pub drift: DriftReport,
 }
 
 /// Effect of one fault on a load, over all of its injections.
@@ -172,6 +207,8 @@ pub struct ComparisonReport {
     pub adjusted: Option<f64>,
     /// Result of the comparison.
     pub verdict: ChangeVerdict,
+    /// Worst one of up to three values that cause most of the shift, and so prove nothing.
+    pub outlier: Option<f64>,
 }
 
 /// Comparison with another run or with several combined runs.
@@ -300,6 +337,8 @@ pub struct FaultSummary {
     pub median_recovery_seconds: Option<f64>,
     /// Maximum time to recover.
     pub max_recovery_seconds: Option<f64>,
+    /// Median time from the revert to the recovery, in the stored cycles. The other times start at the injection.
+    pub median_after_revert_seconds: Option<f64>,
 }
 
 /// Fault that was not injected in any stored record.
@@ -371,6 +410,12 @@ pub struct Report {
     /// Cause of the verdict with its counts, in one sentence.
     #[serde(default)]
     pub cause: String,
+    /// Whether the run has failed because of its spec or its environment, so that it says nothing about the system.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_verdict: bool,
+    /// Usual parts of a soak that a successful run lacks, such as `no fault`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_tested: Vec<String>,
     /// Summary of the success rate in one or two sentences.
     pub summary: String,
     /// Start time of the run attempt.
@@ -447,7 +492,13 @@ impl Report {
     pub(super) fn allows(&self, metric: &str, statistic: Statistic) -> bool {
         let mut checks =
             self.checks.iter().filter(|it| it.status.outcome != Outcome::Failed && it.evidence.value.is_some());
-        checks.any(|it| it.evidence.metric == metric && it.evidence.statistic == Some(statistic))
+        checks.any(|it| it.evidence.quantity() == metric && it.evidence.statistic == Some(statistic))
+    }
+
+    /// Returns the metrics that tables and findings show. A load has its own, because a mean over cycles would be another number for the
+    /// same quantity.
+    pub(super) fn shown_metrics(&self) -> impl Iterator<Item = &MetricReport> {
+        self.metrics.iter().filter(|metric| !metric.name.starts_with("loads."))
     }
 
     /// Returns whether a check of this statistic has failed.

@@ -4,7 +4,7 @@ use super::{
     RunRecords, cause,
     document::{BaselineReport, ChangeVerdict, MonitorReport, Report},
     format::{self, has_changed},
-    loads,
+    load_timeline, loads,
 };
 use soak_api::spec::criteria::Statistic;
 
@@ -20,6 +20,7 @@ pub(super) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
     let (leaks, drifts): (Vec<_>, Vec<_>) = drifts.partition(|(metric, _)| metric.starts_with("monitors."));
     let sentences = |all: Vec<(String, String)>| all.into_iter().map(|(_, sentence)| sentence).take(MAX_FINDINGS);
     found.extend(sentences(leaks).chain(format::missing_faults(report).take(MAX_FINDINGS)));
+    found.extend(load_timeline::findings(report, run).into_iter().take(MAX_FINDINGS));
     found.extend(loads::findings(report).into_iter().take(MAX_FINDINGS));
     found.extend(report.monitors_without_samples.iter().take(MAX_FINDINGS).map(|name| {
         format!("Warning: the monitor {name} had no sample. If you expected some, check its query or selector.")
@@ -49,7 +50,7 @@ pub(super) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
 /// Returns the metric and the sentence of each drift that no check has allowed.
 fn drifts(report: &Report) -> impl Iterator<Item = (String, String)> {
     let usage = report.usage.iter().map(|it| (format!("monitors.{}.{}", it.monitor, it.resource), format::growth(it)));
-    let metrics = report.metrics.iter().map(|it| {
+    let metrics = report.shown_metrics().map(|it| {
         (it.name.clone(), format::describe_drift(&it.drift, &it.unit).map(|drift| format!("{} {drift}", it.name)))
     });
     let monitors = report.monitors.iter().map(|MonitorReport { monitor, series, unit, drift }| {
@@ -79,5 +80,6 @@ fn changes(report: &Report, baseline: &BaselineReport) -> Vec<String> {
     });
     let parts = Some(parts.collect::<Vec<_>>().join(", ")).filter(|it| !it.is_empty());
     let parts = parts.map(|it| format!(": {it}")).unwrap_or_default();
-    vec![format!("No metric is proven to differ from {}{parts}.", baseline.run.name)]
+    let outliers = baseline.metrics.iter().filter_map(format::describe_outlier).take(MAX_FINDINGS);
+    [format!("No metric is proven to differ from {}{parts}.", baseline.run.name)].into_iter().chain(outliers).collect()
 }

@@ -6,11 +6,13 @@ use super::{
         ChangeVerdict, ComparisonReport, DriftDirection, DriftReport, Estimate, MetricReport, MissingFault, Report,
         UsageReport,
     },
+    loads,
+    table::{NONE, Table},
 };
 use soak_api::{
     checkpoint::{Outcome, RunPhase},
     format::bytes,
-    records::SuccessRate,
+    records::{FaultCounts, SuccessRate},
     unit::{Dimension, Unit},
 };
 
@@ -45,9 +47,10 @@ pub fn p_value(p: f64) -> String {
     if p < 0.001 { "< 0.001".to_owned() } else { format!("{p:.3}") }
 }
 
-/// Returns the verdict as one word.
-pub fn verdict(phase: RunPhase) -> &'static str {
-    match phase {
+/// Returns the verdict in one or two words.
+pub fn verdict(report: &Report) -> &'static str {
+    match report.verdict.phase {
+        _ if report.no_verdict => "No verdict",
         RunPhase::Succeeded => "Succeeded",
         RunPhase::Failed => "Failed",
         RunPhase::Inconclusive => "Inconclusive",
@@ -117,24 +120,62 @@ pub(super) fn counted(number: u64, noun: &str) -> String {
     format!("{} {noun}{}", count(number), if number == 1 { "" } else { "s" })
 }
 
-/// Headings of the cells of [`fault_cells`].
-pub(super) const FAULT_COLUMNS: [&str; 6] =
-    ["cycles", "failed with it", "failed without it", "median recovery", "longest recovery", "failed requests"];
-
-/// Returns the cells of a fault in a table.
-pub(super) fn fault_cells(report: &Report, fault: &FaultSummary) -> [String; 6] {
-    let FaultSummary { counts, other_cycles, other_failed_cycles, median_recovery_seconds, max_recovery_seconds } =
-        fault;
-    let or_none = |text: Option<String>| text.unwrap_or_else(|| "–".to_owned());
+/// Returns a row for each fault, with the worst of its effects on a load.
+pub(super) fn fault_table(report: &Report) -> Table {
+    let or_none = |text: Option<String>| text.unwrap_or_else(|| NONE.to_owned());
     let share = |part: u32, all: u32| or_none((all > 0).then(|| format!("{} of {}", count(part), count(all))));
-    [
-        count(counts.cycles),
-        share(counts.failed_cycles, counts.cycles),
-        share(*other_failed_cycles, *other_cycles),
-        or_none(median_recovery_seconds.map(duration)),
-        or_none(max_recovery_seconds.map(duration)),
-        or_none((!report.loads.is_empty()).then(|| count(counts.failed_requests))),
-    ]
+    let row = |fault: &FaultSummary| {
+        let FaultCounts { phase, step, cycles, failed_cycles, failed_requests } = &fault.counts;
+        let effects = report
+            .loads
+            .iter()
+            .flat_map(|load| &load.faults)
+            .filter(|it| (&it.worst.phase, &it.worst.step) == (phase, step));
+        let worst = effects.max_by_key(|it| it.failed_requests);
+        let cells =
+            [
+                share(*failed_cycles, *cycles),
+                share(fault.other_failed_cycles, fault.other_cycles),
+                or_none(fault.median_recovery_seconds.map(duration)),
+                or_none(fault.median_after_revert_seconds.map(duration)),
+                or_none(fault.max_recovery_seconds.map(duration)),
+                or_none((!report.loads.is_empty()).then(|| count(*failed_requests))),
+                or_none(worst.filter(|it| it.failed_requests > 0).map(|it| duration(it.longest_failing_seconds))),
+                or_none(worst.map(|it| {
+                    [&it.worst.before, &it.worst.during].map(|it| loads::latency(it.p99_seconds)).join(" → ")
+                })),
+            ];
+        (format!("{phase}/{step}"), cells)
+    };
+    let columns = [
+        "failed cycles with it",
+        "failed cycles without it",
+        "median recovery",
+        "of that, after the revert",
+        "longest recovery",
+        "failed requests",
+        "failing for up to",
+        "P99 before → during",
+    ];
+    Table::new(columns, report.faults.iter().map(row))
+}
+
+/// Returns the compared metrics that have enough values, and a sentence about the others.
+pub(super) fn split_comparison(rows: &[ComparisonReport]) -> (Vec<&ComparisonReport>, Option<String>) {
+    let (others, judged): (Vec<_>, Vec<_>) =
+        rows.iter().partition(|row| row.verdict == ChangeVerdict::InsufficientData);
+    let sentence =
+        format!("Not compared, because a run has fewer than four values: {}.", counted(others.len() as u64, "metric"));
+    (judged, (!others.is_empty()).then_some(sentence))
+}
+
+/// Names the value that makes a comparison unclear.
+pub fn describe_outlier(row: &ComparisonReport) -> Option<String> {
+    let outlier = value(row.outlier.filter(|_| row.verdict == ChangeVerdict::Unclear)?, &row.unit);
+    Some(format!(
+        "The difference in {} rests on at most three cycles, such as one with {outlier}, which prove nothing.",
+        row.name
+    ))
 }
 
 pub(super) fn has_changed(row: &ComparisonReport) -> bool {
@@ -234,7 +275,7 @@ pub fn drift(metric: &MetricReport) -> String {
         (DriftDirection::NotDetected, Some(Estimate { low: Some(low), high: Some(high), .. })) => {
             format!("at most {} per hour{}", value(low.abs().max(high.abs()), &metric.unit), period(&metric.drift))
         }
-        _ => "insufficient data".to_owned(),
+        _ => NONE.to_owned(),
     }
 }
 

@@ -1,9 +1,10 @@
 //! Loads in a report: their figures, and the effects of faults on them.
 
 use super::{
-    document::{FaultReport, LoadReport, Report},
-    format,
+    document::{Estimate, FaultReport, LoadReport, Report},
+    format, load_timeline,
     records::RunRecords,
+    table::Table,
 };
 use soak_analysis::load::MAX_NAMES;
 use soak_api::spec::criteria::Statistic;
@@ -20,7 +21,7 @@ pub(super) fn summarized(run: &RunRecords) -> impl Iterator<Item = &LoadRecord> 
 }
 
 /// Describes each load of a run. Its faults come from the stored records.
-pub(super) fn describe(run: &RunRecords) -> Vec<LoadReport> {
+pub(super) fn describe(run: &RunRecords, significance: f64) -> Vec<LoadReport> {
     let describe = |load: &LoadRecord| {
         let mut faults: Vec<FaultReport> = Vec::new();
         for record in run.sections() {
@@ -31,9 +32,42 @@ pub(super) fn describe(run: &RunRecords) -> Vec<LoadReport> {
         faults.sort_by_key(|fault| std::cmp::Reverse(fault.failed_requests));
         let mut results = LoadRecord { timeline: Vec::new(), ..load.clone() };
         results.by_name = results.by_name.into_iter().take(MAX_NAMES + 1).collect();
-        LoadReport { results, faults }
+        let slow_period = load_timeline::find_slow_period(load);
+        let (failing_period, decay) =
+            (load_timeline::find_failing_period(load), load_timeline::find_decay(load, significance));
+        LoadReport { results, faults, slow_period, failing_period, decay }
     };
     summarized(run).map(describe).collect()
+}
+
+/// Returns the figure of all requests that stands for a metric: the median latency, the rate or the failure rate.
+pub(super) fn figure(load: &LoadRecord, metric: &str) -> Option<f64> {
+    let (prefix, name) = metric.rsplit_once('.')?;
+    let (_, RequestsRecord { figures, .. }) = load.metrics().find(|(own, _)| own == prefix)?;
+    match name {
+        "latency" => figures.p50_seconds,
+        "rate" => figures.rate(load.seconds),
+        _ => figures.failure_rate(),
+    }
+}
+
+/// Gives the metrics of latencies the percentiles of the loads. Those of the cycles lack the requests between and after them.
+pub(super) fn unify_metrics(Report { loads, metrics, .. }: &mut Report) {
+    for (prefix, requests) in loads.iter().flat_map(|load| load.results.metrics()) {
+        let Some(metric) = metrics.iter_mut().find(|it| it.name.strip_suffix(".latency") == Some(&prefix)) else {
+            continue;
+        };
+        for (estimate, q) in
+            [(&mut metric.p50, 0.5), (&mut metric.p90, 0.9), (&mut metric.p95, 0.95), (&mut metric.p99, 0.99)]
+        {
+            let value = requests.latency.quantile(q).unwrap_or(estimate.value);
+            *estimate = Estimate {
+                value,
+                low: estimate.low.map(|it| it.min(value)),
+                high: estimate.high.map(|it| it.max(value)),
+            };
+        }
+    }
 }
 
 fn add_fault(faults: &mut Vec<FaultReport>, cycle: u32, impact: &FaultImpact) {
@@ -58,7 +92,7 @@ fn add_fault(faults: &mut Vec<FaultReport>, cycle: u32, impact: &FaultImpact) {
 /// Returns sentences about the load that was not sent, and about the faults that users have felt.
 pub(super) fn findings(report: &Report) -> Vec<String> {
     let mut found = Vec::new();
-    for LoadReport { results, faults } in &report.loads {
+    for LoadReport { results, faults, .. } in &report.loads {
         let name = &results.name;
         let problems = [
             (results.lost_workers, "lost workers"),
@@ -104,11 +138,8 @@ pub(super) fn latency(seconds: Option<f64>) -> String {
     seconds.map_or_else(|| "–".to_owned(), format::duration)
 }
 
-/// Headings of the cells of [`rows`].
-pub(super) const COLUMNS: [&str; 8] = ["requests", "per second", "failed", "median", "P95", "P99", "max", "causes"];
-
-/// Returns the name and the cells of all requests of a load, and of each name if there are several.
-pub(super) fn rows(load: &LoadRecord) -> Vec<(&str, [String; 8])> {
+/// Returns a row for all requests of a load, and for each name if there are several.
+pub(super) fn table(load: &LoadRecord) -> Table {
     let cells = |RequestsRecord { figures, causes, .. }: &RequestsRecord| {
         let Figures { requests, failures, p50_seconds, p95_seconds, p99_seconds, max_seconds } = *figures;
         let failed = figures
@@ -135,5 +166,6 @@ pub(super) fn rows(load: &LoadRecord) -> Vec<(&str, [String; 8])> {
         ]
     };
     let named = load.by_name.iter().filter(|_| load.by_name.len() > 1).map(|(name, it)| (name.as_str(), cells(it)));
-    std::iter::once(("all", cells(&load.total))).chain(named).collect()
+    let rows = std::iter::once(("all", cells(&load.total))).chain(named).map(|(name, cells)| (name.to_owned(), cells));
+    Table::new(["requests", "per second", "failed", "median", "P95", "P99", "max", "causes"], rows)
 }

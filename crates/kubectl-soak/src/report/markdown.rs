@@ -7,8 +7,12 @@ use super::{
     document::{ComparisonReport, FailureGroup, MetricReport, Report},
     findings::findings,
     format, loads,
+    table::{Row, Table},
 };
-use soak_api::checkpoint::{CheckStatus, RunPhase};
+use soak_api::{
+    checkpoint::{CheckStatus, RunPhase},
+    records::describe_untested,
+};
 
 /// Maximum number of rows in a table.
 const MAX_ROWS: usize = 25;
@@ -17,13 +21,14 @@ const MAX_ROWS: usize = 25;
 pub(super) fn render(report: &Report, run: &RunRecords) -> String {
     let mut out = String::new();
     let sign = match report.verdict.phase {
+        _ if report.no_verdict => "⚠️",
         RunPhase::Succeeded => "✅",
         RunPhase::Failed => "❌",
         RunPhase::Inconclusive => "❔",
         RunPhase::Aborted => "⏹️",
         _ => "⏳",
     };
-    let word = format::verdict(report.verdict.phase);
+    let word = format::verdict(report);
     add_line(
         &mut out,
         format_args!("## {sign} {word}: {}/{}\n", escape(&report.run.namespace), escape(&report.run.name)),
@@ -36,11 +41,14 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> String {
             escape(&report.cause)
         ),
     );
+    if let Some(line) = describe_untested(&report.not_tested) {
+        add_line(&mut out, format_args!("{}.\n", escape(&line)));
+    }
     for finding in findings(report, run) {
         add_line(&mut out, format_args!("- {}", escape(&finding)));
     }
     add_checks(&mut out, report);
-    add_faults(&mut out, report);
+    add_table(&mut out, "fault", &format::fault_table(report), MAX_ROWS);
     add_counts(&mut out, report);
     add_loads(&mut out, report);
     add_comparison(&mut out, report);
@@ -52,7 +60,7 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> String {
         &report.tolerated_failures,
     );
     add_alerts(&mut out, report);
-    add_metrics(&mut out, &report.metrics);
+    add_metrics(&mut out, report);
     add_line(
         &mut out,
         format_args!("\n`{}` {}\n", escape_code(&report.verdict.reason), escape(&report.verdict.message)),
@@ -76,21 +84,19 @@ fn add_checks(out: &mut String, report: &Report) {
     }
 }
 
-fn add_faults(out: &mut String, report: &Report) {
-    if !report.faults.is_empty() {
+/// Adds a table unless it is empty. `title` is the heading of the names.
+fn add_table(out: &mut String, title: &str, Table { columns, rows }: &Table, limit: usize) {
+    if !rows.is_empty() {
         add_line(
             out,
-            format_args!(
-                "\n| fault | {} |\n| --- {}|",
-                format::FAULT_COLUMNS.join(" | "),
-                "| ---: ".repeat(format::FAULT_COLUMNS.len())
-            ),
+            format_args!("\n| {title} | {} |\n| --- {}|", columns.join(" | "), "| ---: ".repeat(columns.len())),
         );
     }
-    for fault in report.faults.iter().take(MAX_ROWS) {
-        let name = format!("{}/{}", fault.counts.phase, fault.counts.step);
-        add_line(out, format_args!("| {} | {} |", escape(&name), format::fault_cells(report, fault).join(" | ")));
+    for Row { name, cells } in rows.iter().take(limit) {
+        let cells: Vec<String> = cells.iter().map(|cell| escape(cell)).collect();
+        add_line(out, format_args!("| {} | {} |", escape(name), cells.join(" | ")));
     }
+    add_hidden_rows(out, rows.len(), limit);
 }
 
 fn add_counts(out: &mut String, report: &Report) {
@@ -121,36 +127,31 @@ fn add_counts(out: &mut String, report: &Report) {
 }
 
 fn add_loads(out: &mut String, report: &Report) {
-    if !report.loads.is_empty() {
-        let alignments = "| ---: ".repeat(loads::COLUMNS.len() - 1);
-        add_line(
-            out,
-            format_args!("\n### Load\n\n| load | {} |\n| --- {alignments}| --- |", loads::COLUMNS.join(" | ")),
-        );
+    for load in report.loads.iter().map(|load| &load.results) {
+        add_line(out, format_args!("\n### Load {}", escape(&load.name)));
+        add_table(out, "name", &loads::table(load), MAX_ROWS.div_ceil(report.loads.len()));
     }
-    let rows =
-        report.loads.iter().flat_map(|it| loads::rows(&it.results).into_iter().map(|row| (&it.results.name, row)));
-    let rows: Vec<_> = rows.collect();
-    for (load, (name, cells)) in rows.iter().take(MAX_ROWS) {
-        let cells: Vec<String> = cells.iter().map(|cell| escape(cell)).collect();
-        add_line(out, format_args!("| {}: {} | {} |", escape(load), escape(name), cells.join(" | ")));
-    }
-    add_hidden_rows(out, rows.len(), MAX_ROWS);
 }
 
 fn add_comparison(out: &mut String, report: &Report) {
     let Some(baseline) = &report.baseline else { return };
     add_line(out, format_args!("\n### Comparison with {}\n", escape(&baseline.run.name)));
-    add_line(
-        out,
-        format_args!(
-            "| metric | before | after | shift | interval (95 %) | A12 | adjusted p | verdict |\n| --- | ---: | ---: | ---: | --- | ---: | ---: | --- |"
-        ),
-    );
-    for row in baseline.metrics.iter().take(MAX_ROWS) {
+    let (rows, others) = format::split_comparison(&baseline.metrics);
+    if !rows.is_empty() {
+        add_line(
+            out,
+            format_args!(
+                "| metric | before | after | shift | interval (95 %) | A12 | adjusted p | verdict |\n| --- | ---: | ---: | ---: | --- | ---: | ---: | --- |"
+            ),
+        );
+    }
+    for row in rows.iter().take(MAX_ROWS) {
         add_line(out, format_args!("{}", comparison_row(row)));
     }
-    add_hidden_rows(out, baseline.metrics.len(), MAX_ROWS);
+    add_hidden_rows(out, rows.len(), MAX_ROWS);
+    if let Some(sentence) = others {
+        add_line(out, format_args!("\n{sentence}"));
+    }
     for (what, before, after) in &baseline.differences {
         add_line(out, format_args!("\n{} was `{}`, now `{}`.", escape(what), escape_code(before), escape_code(after)));
     }
@@ -237,35 +238,18 @@ fn add_alerts(out: &mut String, report: &Report) {
     add_hidden_rows(out, report.alerts.len(), MAX_ROWS);
 }
 
-fn add_metrics(out: &mut String, metrics: &[MetricReport]) {
-    if metrics.is_empty() {
-        return;
+fn add_metrics(out: &mut String, report: &Report) {
+    let row = |metric: &MetricReport| {
+        let values = [metric.p50.value, metric.p90.value, metric.p95.value, metric.p99.value, metric.max];
+        let [p50, p90, p95, p99, max] = values.map(|value| format::value(value, &metric.unit));
+        (metric.name.clone(), [metric.count.to_string(), p50, p90, p95, p99, max, format::drift(metric)])
+    };
+    let table = Table::new(["n", "median", "P90", "P95", "P99", "max", "drift"], report.shown_metrics().map(row));
+    if !table.rows.is_empty() {
+        add_line(out, format_args!("\n<details><summary>Metrics</summary>"));
+        add_table(out, "metric", &table, 2 * MAX_ROWS);
+        add_line(out, format_args!("\n</details>"));
     }
-    add_line(
-        out,
-        format_args!(
-            "\n<details><summary>Metrics</summary>\n\n| metric | n | median | P90 | P95 | P99 | max | drift |\n| --- | ---: | ---: | ---: | ---: | ---: | ---: | --- |"
-        ),
-    );
-    for metric in metrics.iter().take(2 * MAX_ROWS) {
-        let value = |value: f64| format::value(value, &metric.unit);
-        add_line(
-            out,
-            format_args!(
-                "| {} | {} | {} | {} | {} | {} | {} | {} |",
-                escape(&metric.name),
-                metric.count,
-                value(metric.p50.value),
-                value(metric.p90.value),
-                value(metric.p95.value),
-                value(metric.p99.value),
-                value(metric.max),
-                format::drift(metric)
-            ),
-        );
-    }
-    add_hidden_rows(out, metrics.len(), 2 * MAX_ROWS);
-    add_line(out, format_args!("\n</details>"));
 }
 
 fn add_environment(out: &mut String, report: &Report) {

@@ -12,6 +12,7 @@ pub(crate) mod evidence;
 mod failures;
 mod findings;
 pub mod format;
+mod load_timeline;
 mod loads;
 mod markdown;
 mod monitors;
@@ -20,6 +21,7 @@ mod records;
 pub mod search;
 mod series;
 mod statistics;
+mod table;
 pub(crate) mod test_results;
 mod trend;
 mod whole_run;
@@ -33,7 +35,7 @@ use soak_analysis::{load::MAX_THRESHOLDS, success_interval};
 use soak_api::{
     RunState,
     checkpoint::{CycleCounts, RunPhase},
-    records::{SuccessRate, SummaryRecord, Verdict},
+    records::{SuccessRate, SummaryRecord, Verdict, find_untested},
     spec::{
         criteria::{MAX_CHECKS, MAX_COVERAGE},
         load::MAX_LOADS,
@@ -46,7 +48,7 @@ pub use document::{
 };
 pub use records::RunRecords;
 pub use series::{CycleSeries, series};
-pub use statistics::{SIGNIFICANCE, compare};
+pub use statistics::{SIGNIFICANCE, compare, compare_runs};
 pub use trend::{TrendChange, TrendReport, trend};
 
 /// Failure to render a report.
@@ -102,7 +104,7 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
         baseline: baseline
             .map(|records| statistics::compare_with_baseline(run, &cycles, &all, records, &before, significance)),
         alerts: run.summary.iter().flat_map(|summary| summary.alerts.clone()).collect(),
-        loads: loads::describe(run),
+        loads: loads::describe(run, significance),
         monitors_without_samples: monitors::without_samples(samples),
         monitors: monitors::describe_monitors(samples, run.summary.as_ref().map_or(&[], |it| &it.checks), significance),
         usage: monitors::describe_usage(samples, significance),
@@ -113,6 +115,12 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
     };
     report.summary = format::success_summary(&report);
     report.faults = whole_run::faults(run, &report);
+    loads::unify_metrics(&mut report);
+    report.no_verdict = report.verdict.is_missing(report.cycles.completed);
+    if has_succeeded(&report) && report.cycles.completed > 0 {
+        let loads: Vec<_> = loads::summarized(run).collect();
+        report.not_tested = find_untested(&loads, !report.faults.is_empty(), &report.checks);
+    }
     report.cause = cause::first_sentence(&report, run);
     report
 }

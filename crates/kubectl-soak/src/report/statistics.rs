@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     document::{BaselineReport, ChangeVerdict, ComparisonReport, DriftDirection, DriftReport, Estimate, MetricReport},
+    loads,
     records::RunRecords,
     series::CycleSeries,
 };
@@ -26,7 +27,7 @@ pub(super) fn significance(run: &RunRecords, has_baseline: bool) -> f64 {
     let has_usage = monitors().any(|monitor| !monitor.pods.is_empty());
     let has_samples = monitors().any(|monitor| monitor.pods.is_empty());
     let optional = [has_baseline, has_usage, has_samples, run.counts().failed > 0];
-    // Each report looks for drifts of durations and outputs.
+    // Each report looks for drifts of durations, outputs and loads.
     SIGNIFICANCE / (1.0 + optional.into_iter().map(f64::from).sum::<f64>())
 }
 
@@ -108,7 +109,7 @@ pub(super) fn compare_with_baseline(
         success_p_value: soak_analysis::fisher_exact(failure_counts(counts), failure_counts(&cycles)),
         cycles,
         differences: differences(&environment(baseline), &environment(run)),
-        metrics: compare(before, series, significance),
+        metrics: compare_runs([baseline, run], [before, series], significance),
     }
 }
 
@@ -121,6 +122,16 @@ fn failure_counts(counts: &CycleCounts) -> Failures {
 pub(super) fn environment(run: &RunRecords) -> Environment {
     let from_section = || run.sections().last().map(|record| record.environment.clone());
     run.summary.as_ref().map(|summary| summary.environment.clone()).or_else(from_section).unwrap_or_default()
+}
+
+/// Compares the series of two runs, the earlier one first. A load shows the figures of all its requests, as everywhere else.
+pub fn compare_runs(runs: [&RunRecords; 2], series: [&[CycleSeries]; 2], significance: f64) -> Vec<ComparisonReport> {
+    let mut rows = compare(series[0], series[1], significance);
+    for row in &mut rows {
+        let [before, after] = runs.map(|run| loads::summarized(run).find_map(|load| loads::figure(load, &row.name)));
+        (row.before, row.after) = (before.or(row.before), after.or(row.after));
+    }
+    rows
 }
 
 /// Compares metrics by name. If only one of the runs has a metric, its result is [`ChangeVerdict::InsufficientData`].
@@ -171,6 +182,7 @@ fn comparison_row(series: &CycleSeries, found: &Comparison) -> ComparisonReport 
         superiority: found.superiority,
         p_value: found.p_value,
         adjusted: found.adjusted,
+        outlier: found.outlier,
         verdict: match found.change {
             Change::Higher => ChangeVerdict::Higher,
             Change::Lower => ChangeVerdict::Lower,

@@ -1,6 +1,7 @@
 //! Tests with reports on generated runs.
 
 mod causes;
+mod meaning;
 
 use std::collections::BTreeSet;
 

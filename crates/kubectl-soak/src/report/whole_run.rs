@@ -7,7 +7,7 @@ use super::{
 };
 use soak_api::{
     checkpoint::MAX_METRICS,
-    records::{CycleHistory, FaultCounts, MetricSummary},
+    records::{CycleHistory, FaultCounts, MetricSummary, StepRecord},
     spec::step::InjectStep,
 };
 
@@ -77,9 +77,26 @@ pub(super) fn faults(run: &RunRecords, report: &Report) -> Vec<FaultSummary> {
             other_failed_cycles: failed.saturating_sub(counts.failed_cycles),
             median_recovery_seconds: recovery.map(|metric| metric.p50.value),
             max_recovery_seconds: recovery.map(|metric| metric.max),
+            median_after_revert_seconds: median_after_revert(run, counts),
         }
     };
     history.faults.iter().map(describe).collect()
+}
+
+/// Returns the median time from the revert of a fault to the recovery.
+fn median_after_revert(run: &RunRecords, fault: &FaultCounts) -> Option<f64> {
+    let phases = run.cycles.iter().flat_map(|cycle| &cycle.phases).filter(|phase| phase.name == fault.phase);
+    // The outputs of a repeated injection combine different faults.
+    let steps = phases
+        .flat_map(|phase| &phase.steps)
+        .filter(|it| it.name == fault.step && !it.outputs.contains_key(InjectStep::INJECTIONS));
+    let after_revert = |step: &StepRecord| {
+        let (fault, recovery) = (step.fault()?, step.outputs.get(InjectStep::TIME_TO_RECOVER)?.as_number()?);
+        Some((recovery - (fault.reverted_at? - fault.injected_at).as_seconds_f64()).max(0.0))
+    };
+    let mut times: Vec<f64> = steps.filter_map(after_revert).collect();
+    times.sort_unstable_by(f64::total_cmp);
+    times.get(times.len().checked_sub(1)? / 2).copied()
 }
 
 /// Returns the images of the system under test.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::Value;
 
-use super::{MatchedLines, MonitorPlan, PodSeries, Source, usage};
+use super::{MatchedLines, MonitorPlan, PodSeries, RecentEvaluations, Source, usage};
 use soak_analysis::{Series, Sketch};
 use soak_api::{
     checkpoint::{MonitorStatus, PodUsage},
@@ -237,6 +237,8 @@ pub struct MonitorObservation {
     pub sketches: Vec<(i64, Sketch)>,
     /// Like `sketches`, but for the extra samples between regular evaluations. They would distort all statistics except the minimum and the maximum.
     pub extra_sketches: Vec<(i64, Sketch)>,
+    /// Latest evaluations. Unset unless a check needs the time of each sample.
+    pub recent: Option<RecentEvaluations>,
     /// Lines that matched the patterns of a `podLogs` monitor.
     pub lines: MatchedLines,
     /// Time between two samples.
@@ -268,6 +270,7 @@ impl MonitorObservation {
             extra_sketches: Vec::new(),
             interval_milliseconds: width,
             is_checked: plan.is_checked,
+            recent: plan.is_timed.then(RecentEvaluations::default),
             series: Series::new(MAX_BUCKETS, width),
             new_series: Series::new(MAX_BUCKETS, width),
             regular_series: Series::new(MAX_BUCKETS, width),
@@ -284,6 +287,7 @@ impl MonitorObservation {
             [status.series_end, status.recorded_until].map(|at| at.map_or(i64::MIN, |at| at.timestamp_millis()));
         self.new_series.discard_before(stored);
         self.new_pods.discard_before(stored);
+        self.recent.iter_mut().for_each(|recent| recent.discard_stored(stored));
         self.series.discard_before(millis);
         self.regular_series.discard_before(millis);
         self.pods.discard_before(millis);
@@ -308,15 +312,17 @@ impl MonitorObservation {
         subjects.iter().filter_map(|subject| subject.sample).any(is_extreme)
     }
 
-    /// Adds an evaluation to the failure rates.
-    fn record_failure(&mut self, millis: i64, subjects: &[SubjectEvaluation]) {
+    /// Adds an evaluation to the failure rates. Returns whether it has failed, unless that is unknown.
+    fn record_failure(&mut self, millis: i64, subjects: &[SubjectEvaluation]) -> Option<bool> {
         let has_failed = subjects.iter().any(|subject| !subject.matched_rules.is_empty());
-        if has_failed || subjects.iter().all(|subject| subject.error.is_none()) {
-            self.failures.record(millis, has_failed.into());
-            if subjects.iter().any(|subject| subject.sample.is_some() || subject.usage.is_some()) {
-                self.sampled_failures.record(millis, has_failed.into());
-            }
+        if !has_failed && subjects.iter().any(|subject| subject.error.is_some()) {
+            return None;
         }
+        self.failures.record(millis, has_failed.into());
+        if subjects.iter().any(|subject| subject.sample.is_some() || subject.usage.is_some()) {
+            self.sampled_failures.record(millis, has_failed.into());
+        }
+        Some(has_failed)
     }
 
     /// Returns the first time after `after` at which a condition will have been true for long enough to fire.
@@ -363,13 +369,15 @@ impl MonitorObservation {
         };
         // An evaluation that finds a new condition replaces the next regular one. Otherwise, checks would count the condition twice.
         let is_new_condition = subjects.iter().any(|it| self.has_new_condition(&it.name, &it.matched_rules));
-        if self.is_checked && (is_new_condition || sampled && !self.is_recorded) {
-            self.record_failure(now.timestamp_millis(), &subjects);
-        }
+        let counts = self.is_checked && (is_new_condition || sampled && !self.is_recorded);
+        let has_failed = counts.then(|| self.record_failure(now.timestamp_millis(), &subjects)).flatten();
         let is_extreme = self.is_checked && self.has_new_extreme(&subjects);
         if is_extreme || self.is_checked && (is_new_condition || sampled) {
             let sketches = if sampled { &mut self.sketches } else { &mut self.extra_sketches };
             add_sketch(sketches, now.timestamp_millis(), &subjects);
+            if let Some(recent) = &mut self.recent {
+                recent.add(now.timestamp_millis(), sampled, has_failed, &subjects);
+            }
         }
         self.is_recorded = !sampled && (self.is_recorded || is_new_condition);
         let error = subjects.iter().find_map(|subject| subject.error.as_deref());

@@ -5,6 +5,7 @@
 mod evaluate;
 mod logs;
 mod plan;
+mod recent;
 mod usage;
 
 pub use evaluate::{
@@ -12,5 +13,6 @@ pub use evaluate::{
 };
 pub use logs::{LogPatterns, MAX_MATCHED_LINES, MatchedLines};
 pub use plan::{MonitorPlan, RulePlan, Source, parse};
+pub use recent::{Evaluation, RecentEvaluations};
 pub(crate) use usage::RESOURCES;
 pub use usage::{MAX_PODS, PodSeries, RESTARTS, VALUE};

@@ -120,6 +120,8 @@ pub struct MonitorPlan {
     pub is_checked: bool,
     /// Whether the samples of each object or time series are kept separately, in addition to those of all together.
     pub keeps_subjects: bool,
+    /// Whether a check needs the time of each sample.
+    pub is_timed: bool,
 }
 
 impl MonitorPlan {
@@ -275,6 +277,7 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         rules,
         is_checked: false,
         keeps_subjects: false,
+        is_timed: false,
     })
 }
 

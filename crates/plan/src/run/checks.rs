@@ -6,7 +6,7 @@ use chrono::NaiveDate;
 use serde_json::Value;
 
 use super::{
-    LoadPlan, PhasePlan,
+    CheckTime, LoadPlan, PhasePlan,
     thresholds::{Scale, find_ambiguous_minutes},
 };
 use crate::{
@@ -15,6 +15,7 @@ use crate::{
 };
 use soak_analysis::Range;
 use soak_api::{
+    checkpoint::quantity_name,
     spec::criteria::{AcceptedRegression, Check, Statistic},
     text,
     unit::Unit,
@@ -61,6 +62,8 @@ pub enum LoadFigure {
     Latency,
     /// One sample per cycle, such as its rate.
     PerCycle,
+    /// One sample per tick, which is its number of requests.
+    Rate,
 }
 
 impl MetricSource {
@@ -131,6 +134,7 @@ pub struct CheckPlan {
     /// Divisor of a ratio.
     pub per: Option<MetricPlan>,
     pub statistic: Statistic,
+    pub time: CheckTime,
     /// [Symbol](Unit::symbol) of the unit of the statistic.
     pub unit: &'static str,
     pub range: Range,
@@ -138,6 +142,18 @@ pub struct CheckPlan {
     pub accepted: Option<AcceptedPlan>,
     /// Warning about a threshold that can mean something else than intended.
     pub warning: Option<PlanError>,
+}
+
+impl CheckPlan {
+    /// Returns the [name of the quantity](quantity_name) that the check measures.
+    pub fn quantity(&self) -> String {
+        quantity_name(&self.metric.name, self.time.of, &self.time.describe_filters())
+    }
+
+    /// Returns whether the check needs the time of each sample.
+    pub fn is_timed(&self) -> bool {
+        self.time.is_partial() || self.time.of.is_some() && self.statistic == Statistic::GrowthPerHour
+    }
 }
 
 /// Parts of a run that have metrics.
@@ -161,7 +177,21 @@ impl Metrics<'_> {
     }
 
     fn parse_single(self, check: &Check, name: String, metric: &str, path: &str) -> Result<CheckPlan, PlanError> {
-        let Check { name: _, metric: _, per, statistic, unit: explicit_unit, min, max, min_samples, accept } = check;
+        let Check {
+            name: _,
+            metric: _,
+            per,
+            statistic,
+            unit: explicit_unit,
+            min,
+            max,
+            min_samples,
+            accept,
+            of,
+            window: _,
+            during: _,
+            outside: _,
+        } = check;
         let invalid = |field: &str, problem: &str| PlanError::new(format!("{path}.{field}"), problem);
         let mut metric = self.find(metric).map_err(|problem| invalid("metric", &problem))?;
         if metric.has_fixed_unit && explicit_unit.is_some_and(|unit| unit != metric.unit) {
@@ -177,6 +207,7 @@ impl Metrics<'_> {
         {
             return Err(invalid("statistic", problem));
         }
+        let time = CheckTime::parse(check, &mut metric, self.phases, path)?;
         let is_percentage = |threshold: &Value| threshold.as_str().is_some_and(|text| text.ends_with('%'));
         let is_rate = matches!(statistic, Statistic::FailureRate | Statistic::TransientFailureRate | Statistic::Change);
         let has_unit = per.is_none() && metric.unit != Unit::Number || *statistic == Statistic::GrowthPerHour;
@@ -205,9 +236,10 @@ impl Metrics<'_> {
             found => found,
         };
         let warning = thresholds.find_map(|(field, it)| Some(invalid(field, &find_ambiguity(it.as_ref()?)?)));
-        let min_samples = min_samples.unwrap_or(statistic.min_samples()).into();
+        let usual_samples = statistic.min_samples().max(of.map_or(0, |of| of.statistic().min_samples()));
+        let min_samples = min_samples.unwrap_or(usual_samples).into();
         let (statistic, unit) = (*statistic, unit.symbol());
-        Ok(CheckPlan { name, metric, per, statistic, unit, range, min_samples, accepted, warning })
+        Ok(CheckPlan { name, metric, per, statistic, time, unit, range, min_samples, accepted, warning })
     }
 
     /// Returns the metric with a name, or why it doesn't exist.
@@ -337,7 +369,7 @@ impl Metrics<'_> {
     }
 }
 
-fn find_named<'a, T>(
+pub(super) fn find_named<'a, T>(
     kind: &str,
     name: &str,
     all: impl Iterator<Item = &'a T> + Clone,

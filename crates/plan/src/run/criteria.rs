@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    CheckPlan, LoadPlan, MetricSource, PhasePlan, StepPlan,
+    CheckPlan, LoadFigure, LoadPlan, MetricSource, PhasePlan, StepPlan,
     checks::Metrics,
     parse_fraction,
     references::{KnownNames, RESULTS, check_unique},
@@ -70,6 +70,8 @@ impl CriteriaPlan {
         let mut unchecked_queries = 0;
         for monitor in monitors {
             monitor.is_checked |= checks.iter().any(|check| check.metric.source.monitor() == Some(&monitor.name));
+            monitor.is_timed =
+                checks.iter().any(|check| check.is_timed() && check.metric.source.monitor() == Some(&monitor.name));
             let source = MetricSource::Monitor(monitor.name.clone());
             monitor.keeps_subjects =
                 checks.iter().any(|check| check.statistic == Statistic::GrowthPerHour && check.metric.source == source);
@@ -105,20 +107,34 @@ impl CriteriaPlan {
 }
 
 fn parse_checks(
-    Criteria { checks, coverage, .. }: &Criteria,
+    Criteria { checks, coverage, confidence, .. }: &Criteria,
     metrics: Metrics<'_>,
 ) -> Result<Vec<CheckPlan>, PlanError> {
     let names = checks.iter().map(|it| it.name.as_str()).chain(coverage.iter().map(|it| it.name.as_str()));
     check_unique("spec.criteria", names)?;
     let mut all = Vec::new();
     for (index, check) in checks.iter().enumerate() {
-        all.extend(metrics.parse_check(check, &format!("spec.criteria.checks[{index}]"))?);
+        let path = format!("spec.criteria.checks[{index}]");
+        let parsed = metrics.parse_check(check, &path)?;
+        if confidence.is_some() && parsed.iter().any(is_unprovable) {
+            let problem = "must be above 0% with spec.criteria.confidence, because no number of requests proves a rate of 0; \
+                           use a threshold such as 0.01%, add a window, or remove the confidence";
+            return Err(PlanError::new(format!("{path}.max"), problem));
+        }
+        all.extend(parsed);
         if all.len() > MAX_CHECKS {
             let problem = format!("must have at most {MAX_CHECKS} items; phases.* counts once for each phase");
             return Err(PlanError::new("spec.criteria.checks", problem));
         }
     }
     Ok(all)
+}
+
+/// Returns whether a check allows no failed request, and compares an interval with that.
+fn is_unprovable(check: &CheckPlan) -> bool {
+    matches!(check.metric.source, MetricSource::Load { figure: LoadFigure::Outcomes, .. })
+        && check.time.window.is_none()
+        && check.range.max <= 0.0
 }
 
 /// Marks the monitors that the conditions of phases, steps or the coverage read.

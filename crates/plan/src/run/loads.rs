@@ -284,7 +284,19 @@ pub(super) fn check_names(plan: &Plan) -> Result<(), PlanError> {
 impl Plan {
     /// Returns whether a check or an expression reads the results of a load.
     pub fn judges(&self, name: &str) -> bool {
-        let mut metrics = self.criteria.checks.iter().flat_map(|check| check.per.iter().chain([&check.metric]));
+        self.is_read(name, self.criteria.checks.iter())
+    }
+
+    /// Returns the same, but ignores the checks that only concern the time of faults or of one phase.
+    pub fn judges_calm_time(&self, name: &str) -> bool {
+        self.is_read(
+            name,
+            self.criteria.checks.iter().filter(|check| check.time.filters.iter().all(|it| !it.is_during)),
+        )
+    }
+
+    fn is_read<'a>(&self, name: &str, checks: impl Iterator<Item = &'a super::CheckPlan>) -> bool {
+        let mut metrics = checks.flat_map(|check| check.per.iter().chain([&check.metric]));
         self.loads_in_expressions.contains(name)
             || metrics.any(|metric| match &metric.source {
                 MetricSource::Load { load, .. } => load == name,

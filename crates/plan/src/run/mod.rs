@@ -2,6 +2,7 @@
 //!
 //! This folder may use `soak-expr`, and the parsed injections and monitors.
 
+mod check_time;
 mod checks;
 pub mod classify;
 mod clusters;
@@ -42,6 +43,7 @@ use soak_api::{
 };
 use soak_expr::{Condition, Scope, VariableNames};
 
+pub use check_time::{CheckTime, Period, TimeFilter};
 pub use checks::{AcceptedPlan, CheckPlan, LoadFigure, MetricPlan, MetricSource};
 pub use clusters::{ClusterPlan, ClusterPlans};
 pub use criteria::{CoveragePlan, CriteriaPlan};

@@ -38,14 +38,15 @@ const HEALTHY: [Shape; 4] = [
 ];
 const SMALL_STEP: Shape = ("step", |at, all| if at < 0.625 * all { 1.0 } else { 1.1 });
 /// Runs whose mean is 50 % higher.
-const SLOWDOWNS: [Shape; 6] = [
+const SLOWDOWNS: [Shape; 5] = [
     ("all cycles", |_, _| 1.5),
     ("rising", |at, all| 1.0 + at / (all - 1.0)),
     ("second half", |at, all| if at < all / 2.0 { 1.0 } else { 2.0 }),
     ("last tenth", |at, all| if at < 0.9 * all { 1.0 } else { 6.0 }),
     ("every fifth cycle", |at, _| if at % 5.0 < 4.0 { 1.0 } else { 3.5 }),
-    ("one stall", |at, all| if (at - all / 2.0).abs() < 0.5 { 1.0 + all / 2.0 } else { 1.0 }),
 ];
+/// Run whose mean is 50 % higher, which proves nothing. It must not count as the same either.
+const ONE_STALL: Shape = ("one stall", |at, all| if (at - all / 2.0).abs() < 0.5 { 1.0 + all / 2.0 } else { 1.0 });
 const CONSTANT: Shape = HEALTHY[0];
 
 /// Rises from 0 to 1 over the last `length` samples.
@@ -95,7 +96,7 @@ impl Case {
     }
 }
 
-fn check_change(before: &[Vec<f64>], after: &[f64]) -> Option<Verdict> {
+pub(super) fn check_change(before: &[Vec<f64>], after: &[f64]) -> Option<Verdict> {
     let before: Vec<_> = before.iter().map(|run| samples(run)).collect();
     let means: Vec<_> = before.iter().map(|run| (run.sum() / number(run.count()), run.count())).collect();
     let width = before.iter().filter_map(|run| Some(run.max()? - run.min()?)).reduce(f64::max);
@@ -152,7 +153,7 @@ pub(super) fn measure(results: &mut Results) {
     results.at_least("replacedPodsPassedRate", 1.0 - replaced(does_not_pass), 0.8);
     results.at_most("smallStepFailedRate", growth_is(&[SMALL_STEP], fails), 0.1);
 
-    let hidden = highest(&SLOWDOWNS, &NOISES, &CYCLES, |case, rng| {
+    let hidden = highest(&[&SLOWDOWNS[..], &[ONE_STALL]].concat(), &NOISES, &CYCLES, |case, rng| {
         matches!(case.judge_change(rng, 1, NIGHTS), (Change::Same, _) | (_, Some(Passed)))
     });
     results.at_most("largeSlowdownSameRate", hidden, 0.01);

@@ -1,6 +1,7 @@
 //! Tests of checks, coverage conditions, baselines and the effects of faults.
 
 mod misread_input;
+mod over_time;
 
 use crate::{
     baseline,
@@ -258,6 +259,22 @@ fn first_run_of_schedule_becomes_baseline() {
         expect(&status, phase, "Change of");
         assert_eq!(baseline::is_candidate(&status), phase == RunPhase::Succeeded);
     }
+}
+
+#[test]
+fn one_slow_cycle_makes_change_inconclusive_and_is_named() {
+    let criteria = merge(check(json!({"statistic": "Change", "max": "10%"})), json!({"baseline": {"run": "lucky"}}));
+    let mut world = World::new(spec(12, criteria));
+    let data = BaselineData {
+        means: [(OUTPUT.into(), vec![(4.1, 12)])].into(),
+        widths: [(OUTPUT.into(), 0.2)].into(),
+        ..BaselineData::default()
+    };
+    world.validation = Some(Validation::AcceptedWithBaseline(Box::new(data)));
+    let status = execute_with(world, |cycle, _| {
+        returning(json!({"x": if cycle == 5 { 24.0 } else { 4.0 + f64::from(cycle % 3) / 10.0 }}))
+    });
+    expect(&status, RunPhase::Inconclusive, "rests on at most three samples, such as 24,");
 }
 
 #[test]

@@ -90,7 +90,10 @@ impl World {
         let fails = self.downtime.as_ref().is_some_and(|downtime| downtime.contains(&from));
         let mut tally = Tally::default();
         for request in 1..=RATE {
-            tally.record(Duration::from_millis(10 * request), fails.then_some(cause::CONNECTION_REFUSED));
+            tally.record(
+                Duration::from_millis((self.latency)(number, request)),
+                fails.then_some(cause::CONNECTION_REFUSED),
+            );
         }
         let end = worker.end.clone().filter(|(at, _)| *at <= until).and_then(|(_, end)| end);
         let (from, until) = (from.timestamp_millis(), until.timestamp_millis());

@@ -1,6 +1,6 @@
 //! Decides whether a run can be compared with an earlier one, and reads the measurements of that run.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use soak_api::{
     Reason, RunState, SoakRun,
@@ -56,10 +56,11 @@ pub fn add(
     }
     let uses_last_runs = plan.criteria.baseline.as_ref().is_none_or(|baseline| baseline.last_runs.is_some());
     let compared = plan.criteria.checks.iter().filter(|check| check.statistic == Statistic::Change);
-    for metric in compared.map(|check| &check.metric.name).collect::<BTreeSet<_>>() {
-        let checked = earlier.checks.iter().map(|it| &it.evidence).filter(|it| it.metric == *metric);
-        let summary = earlier.metrics.iter().find(|it| it.name == *metric && it.max < MetricValues::UNBOUNDED);
-        let summarized = summary.map(|it| (it.mean, it.count));
+    for (metric, check) in &compared.map(|check| (check.quantity(), check)).collect::<BTreeMap<_, _>>() {
+        let checked = earlier.checks.iter().map(|it| &it.evidence).filter(|it| it.quantity() == *metric);
+        let summary =
+            earlier.metrics.iter().find(|it| it.name == check.metric.name && it.max < MetricValues::UNBOUNDED);
+        let summarized = summary.filter(|_| !check.time.is_partial()).map(|it| (it.statistic(check.time.of), it.count));
         let origin = checked.clone().find_map(|it| it.origin.as_ref());
         let mut accepted = checked.clone().filter(|it| it.accepted && it.statistic == Some(Statistic::Change));
         // An accepted regression must not become the baseline, so such a run supplies the mean with which it was compared.

@@ -32,7 +32,7 @@ impl Requests {
             _ if load != name => None,
             LoadFigure::Outcomes => Some(Self::Outcomes(results.select(request.as_deref()))),
             LoadFigure::Latency => Some(Self::Latency(results.select(request.as_deref()).latency())),
-            LoadFigure::PerCycle => None,
+            LoadFigure::PerCycle | LoadFigure::Rate => None,
         }
     }
 
@@ -89,11 +89,16 @@ impl CheckSamples {
         std::iter::once(check.range).chain(check.accepted.as_ref().map(|it| it.range)).filter(is_crossed).count()
     }
 
-    /// Adds the values that a cycle has measured.
-    pub(super) fn add_cycle(&mut self, check: &CheckPlan, cycle: &SectionStatus, measurements: &[MetricValues]) {
+    /// Adds the values that a cycle has measured. Returns them, unless they are part of a ratio.
+    pub(super) fn add_cycle(
+        &mut self,
+        check: &CheckPlan,
+        cycle: &SectionStatus,
+        measurements: &[MetricValues],
+    ) -> Option<Sketch> {
         // Such a cycle has no measurements, so none are missing.
         if cycle.failure.as_ref().is_some_and(|failure| failure.reason == Reason::NoEffect) {
-            return;
+            return None;
         }
         let at = cycle.started_at.timestamp_millis();
         let read = |metric| read(metric, check.statistic, cycle, measurements);
@@ -105,6 +110,7 @@ impl CheckSamples {
                     self.worst_case.get_or_insert_with(|| self.values.clone()).record(at, &bounds);
                 }
                 self.values.record(at, &values);
+                return Some(values);
             }
             // A cycle with only one of the two values would distort the ratio.
             (Some((values, _)), Some((_, Some((divisors, _))))) if values.is_empty() || divisors.is_empty() => {}
@@ -116,6 +122,7 @@ impl CheckSamples {
                 self.divisors.record(at, &Sketch::of(divisors.sum()));
             }
         }
+        None
     }
 
     /// Adds the samples that a monitor has taken after `period`, up to `until` milliseconds after 1970.

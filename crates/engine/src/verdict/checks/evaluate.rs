@@ -1,24 +1,27 @@
 //! Computes the statistic of a check, compares it with the thresholds, and explains the result.
 
+mod explain;
+
 use chrono::SubsecRound;
 
 use super::{
     collect::{CheckSamples, Requests},
-    counts_restarts, growth,
+    counts_restarts, growth, timed, window,
 };
 use crate::{Context, monitor, verdict::DEFAULT_CONFIDENCE};
 use soak_analysis::{Baseline, Goal, Measurement, Range, Samples, Verdict, load::Histogram};
 use soak_api::{
     RunState,
-    checkpoint::{CheckResult, CheckStatus, ChecksState, Evidence, Origin, Outcome, OutputCycles},
+    checkpoint::{
+        CheckResult, CheckStatus, ChecksState, Evidence, Origin, Outcome, OutputCycles, TimeRange, TimedSamples,
+    },
     format,
-    spec::{criteria::Statistic, step::InjectStep},
-    text,
+    spec::criteria::Statistic,
 };
 use soak_plan::{
     Plan,
-    monitor::{MAX_PODS, MonitorPlan, PodSeries, RESTARTS, Source},
-    run::{AcceptedPlan, CheckPlan, MetricSource},
+    monitor::{MonitorPlan, PodSeries, RESTARTS},
+    run::{AcceptedPlan, CheckPlan, LoadFigure, MetricSource},
 };
 
 /// Relative error that sums of floating-point numbers can have.
@@ -42,9 +45,15 @@ pub(super) fn evaluate(
     if let Some(requests) = &requests {
         samples.values.sketch = requests.sketch();
     }
+    let timed = check.is_timed().then(|| state.timed_samples.get(&check.name).cloned().unwrap_or_default());
     let evaluation = Evaluation {
         check,
-        requests,
+        latency: match (&timed, requests) {
+            (Some(timed), _) => timed.total.latency(),
+            (None, Some(Requests::Latency(all))) => Some(all),
+            (None, _) => None,
+        },
+        timed,
         samples,
         state,
         status,
@@ -84,7 +93,7 @@ fn divide_risk(confidence: f64, intervals: usize) -> f64 {
 }
 
 /// Widens a range, so that the sum of 0.1, 0.1 and 0.1 doesn't exceed 0.3.
-fn with_rounding(Range { min, max }: Range) -> Range {
+pub(super) fn with_rounding(Range { min, max }: Range) -> Range {
     Range { min: min - min.abs() * ROUNDING, max: max + max.abs() * ROUNDING }
 }
 
@@ -101,11 +110,21 @@ pub(super) struct Measured {
     pub(super) samples: Option<u64>,
     /// Name of that pod or series.
     pub(super) worst: Option<String>,
+    /// Time of the worst window.
+    pub(super) window: Option<TimeRange>,
 }
 
 impl From<Measurement> for Measured {
     fn from(measurement: Measurement) -> Self {
-        Self { measurement, verdict: None, subject: String::new(), remark: String::new(), samples: None, worst: None }
+        Self {
+            measurement,
+            verdict: None,
+            subject: String::new(),
+            remark: String::new(),
+            samples: None,
+            worst: None,
+            window: None,
+        }
     }
 }
 
@@ -113,8 +132,10 @@ impl From<Measurement> for Measured {
 struct Evaluation<'a> {
     check: &'a CheckPlan,
     samples: CheckSamples,
-    /// Samples of a load, which are more precise than the sketch.
-    requests: Option<Requests>,
+    /// Samples that replace those if their time matters.
+    timed: Option<TimedSamples>,
+    /// Latencies of a load, which are more precise than the sketch.
+    latency: Option<Histogram>,
     state: &'a ChecksState,
     status: &'a RunState,
     context: &'a Context<'a>,
@@ -126,11 +147,12 @@ struct Evaluation<'a> {
 
 impl Evaluation<'_> {
     fn compare(&self, range: Range) -> CheckResult {
-        let CheckPlan { name, metric, statistic, min_samples, .. } = self.check;
-        let CheckSamples { values, problems, .. } = &self.samples;
+        let CheckPlan { name, metric, statistic, time, min_samples, .. } = self.check;
+        let (CheckSamples { values, problems, .. }, selected) =
+            (&self.samples, self.timed.as_ref().map(timed::to_samples));
+        let values = selected.as_ref().unwrap_or(values);
         let (values, verb) = self.find_sufficient_bounds(range).map_or((values, "is"), |bounds| (bounds, "is at most"));
-        let counts_evaluations = self.monitor.is_some() && *statistic == Statistic::FailureRate;
-        let mut count = if counts_evaluations { problems.count() } else { values.count() };
+        let mut count = if self.counts_evaluations() { problems.count() } else { values.count() };
         let measured = self.measure(values, range).filter(|_| count >= *min_samples);
         let unmeasured = self.describe_unmeasured().unwrap_or_default();
         let (outcome, message) = match &measured {
@@ -151,6 +173,19 @@ impl Evaluation<'_> {
         let evidence = Evidence {
             metric: metric.name.clone(),
             statistic: Some(*statistic),
+            of: time.of,
+            during: time.describe_filters(),
+            window: measured.as_ref().and_then(|it| it.window),
+            periods: match measured.as_ref().filter(|_| outcome == Outcome::Failed) {
+                Some(Measured { window: Some(window), .. }) => vec![*window],
+                Some(it) => window::find_periods(
+                    self.check,
+                    if self.counts_evaluations() { problems } else { values },
+                    it,
+                    range,
+                ),
+                None => Vec::new(),
+            },
             unit: self.check.unit.to_owned(),
             subject: measured.as_ref().and_then(|it| it.worst.clone()),
             value: part(|it| it.value),
@@ -159,36 +194,52 @@ impl Evaluation<'_> {
             min: finite(range.min),
             max: finite(range.max),
             samples: count,
-            mean: is_baseline.then(|| finite(values.mean(self.confidence)?.value)).flatten(),
-            origin: self.state.baseline.origins.get(&metric.name).filter(|_| is_baseline).cloned(),
+            mean: is_baseline.then(|| finite(self.compared_value(values)?.value)).flatten(),
+            origin: self.state.baseline.origins.get(&self.check.quantity()).filter(|_| is_baseline).cloned(),
             accepted: false,
         };
         CheckResult { status: CheckStatus { name: name.clone(), outcome, message }, evidence }
     }
 
+    /// Returns whether the samples are the outcomes of all evaluations of a monitor.
+    fn counts_evaluations(&self) -> bool {
+        self.monitor.is_some() && self.check.statistic == Statistic::FailureRate && self.timed.is_none()
+    }
+
+    fn quantile(&self, values: &Samples, q: f64) -> Option<Measurement> {
+        match &self.latency {
+            Some(all) => values.quantile_from(|q| all.quantile(q), Histogram::ERROR, q, self.confidence),
+            None => values.quantile(q, self.confidence),
+        }
+    }
+
+    /// Returns the mean or the percentile that a `Change` compares.
+    fn compared_value(&self, values: &Samples) -> Option<Measurement> {
+        self.check.time.of.map_or_else(|| values.mean(self.confidence), |of| self.quantile(values, of.quantile()))
+    }
+
     fn measure(&self, values: &Samples, range: Range) -> Option<Measured> {
         let (CheckSamples { divisors, problems, .. }, confidence) = (&self.samples, self.confidence);
         let measurement = match self.check.statistic {
+            _ if self.check.time.window.is_some() => return window::measure(self.check, self.timed.as_ref()?, range),
+            _ if matches!(self.check.metric.source, MetricSource::Load { figure: LoadFigure::Rate, .. }) => {
+                let time = std::time::Duration::from_millis(self.timed.as_ref()?.time.milliseconds);
+                Measurement::exact(Some(values.sum() / time.as_secs_f64()).filter(|rate| rate.is_finite())?)
+            }
             Statistic::Min => Measurement::exact(values.min()?),
             Statistic::Max if counts_restarts(self.check) => Measurement::exact(self.count_restarts()?),
             Statistic::Max => Measurement::exact(values.max()?),
             Statistic::Sum => Measurement::exact(values.sum()),
             Statistic::Mean => values.mean(confidence)?,
             Statistic::P50 | Statistic::P90 | Statistic::P95 | Statistic::P99 => {
-                let q = self.check.statistic.quantile()?;
-                match &self.requests {
-                    Some(Requests::Latency(all)) => {
-                        values.quantile_from(|q| all.quantile(q), Histogram::ERROR, q, confidence)?
-                    }
-                    _ => values.quantile(q, confidence)?,
-                }
+                self.quantile(values, self.check.statistic.quantile()?)?
             }
             Statistic::Ratio => values.ratio(divisors, confidence)?,
-            Statistic::FailureRate if self.monitor.is_some() => problems.share(confidence)?,
+            Statistic::FailureRate if self.counts_evaluations() => problems.share(confidence)?,
             Statistic::FailureRate | Statistic::TransientFailureRate => values.share(confidence)?,
             Statistic::GrowthPerHour => {
                 let goal = Goal { range: with_rounding(range), confidence, needs_proof: self.needs_proof };
-                let subjects = self.monitor.map(|monitor| {
+                let subjects = self.monitor.filter(|_| self.timed.is_none()).map(|monitor| {
                     let (_, mut subjects) = monitor::samples(monitor, self.status, &self.context.observations.monitors);
                     if let (MetricSource::Monitor(_), Some((start, _))) = (&self.check.metric.source, self.state.period)
                     {
@@ -209,10 +260,14 @@ impl Evaluation<'_> {
     }
 
     fn measure_change(&self, values: &Samples, range: Range) -> Option<Measured> {
-        let (baseline, metric) = (&self.state.baseline, &self.check.metric.name);
+        let (baseline, metric) = (&self.state.baseline, &self.check.quantity());
         let means = baseline.means.get(metric)?;
-        let measurement =
-            values.change(Baseline { means, width: baseline.widths.get(metric).copied() }, self.confidence)?;
+        let (earlier, own) =
+            (Baseline { means, width: baseline.widths.get(metric).copied() }, self.compared_value(values)?);
+        let measurement = match self.check.time.of {
+            Some(_) => earlier.change_of(&own, self.confidence)?,
+            None => values.change(earlier, self.confidence)?,
+        };
         let note = if baseline.omits_regression { " (without accepted regressions)" } else { "" };
         let subject = match &baseline.runs[..] {
             [run] => format!(" since run {run}{note}"),
@@ -220,9 +275,8 @@ impl Evaluation<'_> {
         };
         // Each run can stay within the thresholds while the baseline follows a creep.
         let is_within = |change: f64| (range.min..=range.max).contains(&change);
-        let mean = values.mean(self.confidence)?.value;
         let creep = baseline.origins.get(metric).and_then(|Origin { run, mean: first }| {
-            let change = Some((mean - first) / first.abs()).filter(|it| it.is_finite() && !is_within(*it))?;
+            let change = Some((own.value - first) / first.abs()).filter(|it| it.is_finite() && !is_within(*it))?;
             Some(format!("; since run {run}, which started the baseline, the change is {}", format::value(change, "%")))
         });
         let remark = creep.filter(|_| is_within(measurement.value)).unwrap_or_default();
@@ -259,9 +313,21 @@ impl Evaluation<'_> {
             (Verdict::Failed, _) => (Outcome::Failed, String::new()),
             (_, Some(gaps)) => (Outcome::Inconclusive, gaps),
             (Verdict::Inconclusive, None) if is_explained => (Outcome::Inconclusive, String::new()),
+            (Verdict::Inconclusive, None) if let Some(outlier) = measurement.outlier => {
+                let outlier = format::value(outlier, self.check.metric.unit.symbol());
+                (
+                    Outcome::Inconclusive,
+                    format!("; the change rests on at most three samples, such as {outlier}, which prove nothing"),
+                )
+            }
             (Verdict::Inconclusive, None) => {
                 let effort = self.describe_effort(measurement, range).unwrap_or_default();
                 (Outcome::Inconclusive, format!("; the interval contains the threshold{effort}"))
+            }
+            (Verdict::Passed, None)
+                if self.needs_proof && measurement.low < measurement.high && self.reads_outcomes_of_load() =>
+            {
+                (Outcome::Succeeded, "; the interval doesn't cover outages that the run never saw".into())
             }
             (Verdict::Passed, None) if is_within || is_explained => (Outcome::Succeeded, String::new()),
             (Verdict::Passed, None) => (Outcome::Succeeded, "; the difference is too small to measure".into()),
@@ -277,6 +343,10 @@ impl Evaluation<'_> {
         } else {
             "; the value is too close to the threshold for more cycles to decide".into()
         })
+    }
+
+    const fn reads_outcomes_of_load(&self) -> bool {
+        matches!(self.check.metric.source, MetricSource::Load { figure: LoadFigure::Outcomes, .. })
     }
 
     /// Returns whether the metric is the duration of a cycle or phase.
@@ -309,96 +379,5 @@ impl Evaluation<'_> {
         } else {
             format!("; {count} of the recoveries could not be measured, and may have taken too long")
         })
-    }
-
-    /// Returns the end of a message if too many samples are missing for a success.
-    fn describe_gaps(&self) -> Option<String> {
-        let Some((monitor, (start, end))) = self.monitor.zip(self.state.period) else {
-            let unusable = Some(self.samples.problems.count()).filter(|count| *count > 0)?;
-            let cause = match &self.check.metric.source {
-                MetricSource::Output { name, .. } if name == InjectStep::TIME_TO_RECOVER => {
-                    "the phase ended before the recovery"
-                }
-                _ => {
-                    "the output was missing (the step failed, was killed, or lacked what the rest of its group returned) or invalid (must be one finite number or a histogram)"
-                }
-            };
-            return Some(format!("; in {unusable} of the cycles, {cause}"));
-        };
-        if matches!(self.check.metric.source, MetricSource::Usage { .. }) && self.may_lack_pods(monitor) {
-            return Some(format!("; pods may be missing, because the monitor keeps the resources of only {MAX_PODS}"));
-        }
-        let expected = u64::try_from((end.max(self.context.now) - start).num_milliseconds()).ok()?
-            / monitor::bucket_width(monitor).max(1);
-        let mut evaluations = self.samples.problems.count();
-        if matches!(monitor.source, Source::PodUsage(_)) && self.check.statistic != Statistic::FailureRate {
-            // An evaluation can report the restarts of a pod even if its CPU, memory and disk usage are unknown.
-            evaluations = evaluations.min(self.samples.values.count());
-        }
-        if evaluations < expected / 2 {
-            return Some(format!("; only {evaluations} of {expected} evaluations of the monitor had a result"));
-        }
-        (self.samples.values.count() == 0).then(|| "; the monitor found nothing to evaluate".into())
-    }
-
-    /// Returns whether a monitor may have dropped a pod that would change the outcome.
-    fn may_lack_pods(&self, monitor: &MonitorPlan) -> bool {
-        let (_, pods) = monitor::samples(monitor, self.status, &self.context.observations.monitors);
-        // Of the pods that have ended, the monitor keeps those that are worst for these checks.
-        let keeps_worst = self.check.statistic == Statistic::GrowthPerHour || counts_restarts(self.check);
-        if keeps_worst { pods.is_crowded() } else { pods.pods().len() >= MAX_PODS }
-    }
-
-    fn explain_unknown(&self, count: u64) -> String {
-        let (CheckPlan { metric, min_samples, .. }, baseline) = (self.check, &self.state.baseline);
-        match self.check.statistic {
-            _ if count == 0 && matches!(metric.source, MetricSource::Output { .. }) && self.check.per.is_none() => {
-                let is_merged = metric.name.contains("/*");
-                let subject = if is_merged { "the steps never all" } else { "the step never" };
-                let was_omitted = self.state.output_cycles.get(&self.check.name).is_some_and(|it| it.omitted > 0);
-                if self.samples.problems.count() == 0 && !was_omitted {
-                    return "it has no samples yet, because the step has not run".into();
-                }
-                format!("{subject} returned this output as a number or a histogram")
-            }
-            _ if count == 0
-                && let MetricSource::Load { load, .. } = &metric.source =>
-            {
-                let requests = self.status.load(load).into_iter().flat_map(|load| &load.totals.requests);
-                let names: Vec<&str> = requests.filter(|(_, it)| it.successes() > 0).map(|(name, _)| &**name).collect();
-                let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-                format!("it has no samples (names of successful requests: {})", text::cut(&names, text::MESSAGE))
-            }
-            _ if count < *min_samples => format!("it has {count} of {min_samples} required samples"),
-            Statistic::Ratio => "the divisor is zero".into(),
-            Statistic::Change if !baseline.means.contains_key(&metric.name) => {
-                let cause = baseline.rejection.as_deref().unwrap_or("no earlier run has measured it");
-                let gaps = self.describe_gaps().map(|gaps| format!("{gaps}; so this run doesn't become the baseline"));
-                format!("{cause}{}", gaps.unwrap_or_default())
-            }
-            Statistic::Change => "it needs samples from 4 different times, and a baseline that is not zero".into(),
-            _ if matches!(metric.source, MetricSource::Usage { .. }) => {
-                "no pod has 10 samples between two restarts".into()
-            }
-            _ => "it needs samples from 10 different times".into(),
-        }
-    }
-
-    fn title(&self) -> String {
-        let CheckPlan { metric, per, statistic, .. } = self.check;
-        let per = per.as_ref().map(|per| format!(" to {}", per.name)).unwrap_or_default();
-        format!("{} of {}{per}", statistic.title(), metric.name)
-    }
-
-    /// Returns a text such as `1.8 s (1.6 s to 2.1 s, 240 samples)`.
-    fn describe_value(&self, Measurement { value, low, high, .. }: &Measurement, count: u64) -> String {
-        let has_interval = low < high && (low.is_finite() || high.is_finite());
-        let interval = has_interval.then(|| self.describe_range(Range { min: *low, max: *high }) + ", ");
-        let samples = if count == 1 { "sample" } else { "samples" };
-        format!("{} ({}{count} {samples})", format::value(*value, self.check.unit), interval.unwrap_or_default())
-    }
-
-    fn describe_range(&self, Range { min, max }: Range) -> String {
-        format::interval(min.is_finite().then_some(min), max.is_finite().then_some(max), self.check.unit)
     }
 }

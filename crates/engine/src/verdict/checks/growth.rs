@@ -68,6 +68,9 @@ fn describe(check: &CheckPlan, growth: &Growth, mut subject: String, samples: Op
     }
     let value = |value: f64| format::value(value, check.unit);
     let remark = match (growth.surge, growth.excuse, growth.verdict) {
+        _ if let Some(outlier) = growth.outlier => {
+            format!("; a growth would rest on at most three samples, such as {}, which prove nothing", value(outlier))
+        }
         (Some(surge), ..) => format!("; the last samples reach {}, which can be the start of a leak", value(surge)),
         (_, Some(Excuse::Step(size)), _) => format!("; a single step of {} doesn't count", value(size)),
         (_, Some(Excuse::Negligible), Verdict::Passed) => "; the difference adds up to less than 1 %".into(),
@@ -77,5 +80,5 @@ fn describe(check: &CheckPlan, growth: &Growth, mut subject: String, samples: Op
         (.., Verdict::Inconclusive) => "; the samples vary too much, so a decision needs a longer run".into(),
         _ => String::new(),
     };
-    Measured { measurement: growth.per_hour, verdict: Some(growth.verdict), subject, remark, samples, worst: None }
+    Measured { verdict: Some(growth.verdict), subject, remark, samples, ..growth.per_hour.into() }
 }

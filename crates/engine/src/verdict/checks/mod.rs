@@ -1,15 +1,19 @@
 //! Checks and coverage conditions, which evaluate what a run has measured in all of its cycles.
 //!
 //! After each cycle, [`collect`] adds the new samples to the status, and [`evaluate`] updates the results. [`baseline`] reads the summaries
-//! of earlier runs before the run starts.
+//! of earlier runs before the run starts. For checks over time, [`timed`] adds each sample when it arrives, [`episodes`] selects them, and
+//! [`window`] judges the worst period.
 //!
 //! This folder may use `soak-analysis`, and the samples of monitors and loads.
 
 pub mod baseline;
 mod collect;
+mod episodes;
 mod evaluate;
 mod growth;
 mod thresholds;
+mod timed;
+mod window;
 
 use std::collections::btree_map::Entry;
 
@@ -48,10 +52,14 @@ pub(crate) fn add_cycle(
     let finished_at = cycle.finished_at.unwrap_or(context.now);
     for check in &plan.criteria.checks {
         let mut samples = CheckSamples::load(check, &state);
-        samples.add_cycle(check, cycle, measurements);
+        let values = samples.add_cycle(check, cycle, measurements);
         samples.add_monitor(check, context.observations, period, finished_at.timestamp_millis());
         state.samples.insert(check.name.clone(), samples.encode());
         count_output(check, cycle, &mut state);
+        if let Some(values) = values.filter(|values| check.is_timed() && !check.time.is_partial() && !values.is_empty())
+        {
+            timed::add_cycle(check, cycle.started_at.timestamp_millis(), values, &mut state);
+        }
     }
     state.provisional_samples.clear();
     state.period = Some((period.0, finished_at));
@@ -83,8 +91,14 @@ fn count_output(check: &CheckPlan, cycle: &SectionStatus, state: &mut ChecksStat
     }
 }
 
-/// Adds the requests of loads to the checks. Those that arrive after the last cycle still change the results.
-pub(crate) fn add_loads(plan: &Plan, counted: &[loads::Counted<'_>], status: &mut RunState, context: &mut Context<'_>) {
+/// Adds the requests of loads and the evaluations of monitors to the checks. Requests that arrive after the last cycle still change the results.
+pub(crate) fn add_recent(
+    plan: &Plan,
+    counted: &[loads::Counted<'_>],
+    status: &mut RunState,
+    context: &mut Context<'_>,
+) {
+    timed::add_recent(plan, counted, status, context);
     for (counted, at) in counted.iter().filter_map(|it| Some((it, it.until?))) {
         add_load(plan, counted.load, &counted.results, at, status);
     }
@@ -95,7 +109,7 @@ pub(crate) fn add_loads(plan: &Plan, counted: &[loads::Counted<'_>], status: &mu
 
 /// Adds the results that a load has had until a time. A cycle can take hours, so drifts and intervals need more samples than one per cycle.
 fn add_load(plan: &Plan, name: &str, results: &LoadResults, at: i64, status: &mut RunState) {
-    for check in &plan.criteria.checks {
+    for check in plan.criteria.checks.iter().filter(|check| !check.is_timed()) {
         let Some(requests) = collect::Requests::select(check, name, results) else { continue };
         let state = status.checks.get_or_insert_default();
         let mut samples = CheckSamples::load(check, state);
@@ -186,6 +200,7 @@ pub(crate) fn has_final_failure(plan: &Plan, status: &RunState) -> bool {
     let is_final = |check: &CheckPlan, Evidence { value, min, max, .. }: &Evidence| {
         let exceeds = |value: Option<f64>| value.zip(*max).is_some_and(|(value, max)| value > max);
         match check.statistic {
+            _ if check.time.window.is_some() => true,
             Statistic::Max => exceeds(*value),
             Statistic::Min => value.zip(*min).is_some_and(|(value, min)| value < min),
             // The rate is lowest if all remaining cycles succeed.
@@ -201,7 +216,7 @@ pub(crate) fn has_final_failure(plan: &Plan, status: &RunState) -> bool {
 }
 
 /// Returns whether a check has measured its metric, but no earlier run has.
-pub(crate) fn lacks_baseline(Evidence { metric, mean, .. }: &Evidence, status: &RunState) -> bool {
+pub(crate) fn lacks_baseline(evidence: &Evidence, status: &RunState) -> bool {
     let baseline = status.checks.as_ref().map(|state| &state.baseline);
-    mean.is_some() && baseline.is_some_and(|it| !it.is_lost && !it.means.contains_key(metric))
+    evidence.mean.is_some() && baseline.is_some_and(|it| !it.is_lost && !it.means.contains_key(&evidence.quantity()))
 }

@@ -109,7 +109,8 @@ impl Scale {
 
     /// Returns about `count` round numbers in the range.
     pub(crate) fn ticks(&self, count: u32) -> Vec<f64> {
-        self.round_ticks(count, &[1.0, 2.0, 5.0, 10.0])
+        let rough = (self.high - self.low) / f64::from(count.max(1));
+        self.round_ticks(count, &[1.0, 2.0, 5.0, 10.0], 10_f64.powf(rough.log10().floor()))
     }
 
     /// Returns about `count` values in the range that are round when they are formatted in their unit.
@@ -128,23 +129,21 @@ impl Scale {
 
     /// Returns about `count` round times in the range, in seconds.
     pub(crate) fn time_ticks(&self, count: u32) -> Vec<f64> {
-        let span = self.high - self.low;
-        let unit = match span / f64::from(count) {
-            each if each > 43_200.0 => 86_400.0,
-            each if each > 1_800.0 => 3_600.0,
-            each if each > 30.0 => 60.0,
-            _ => 1.0,
+        let (unit, steps): (f64, &[f64]) = match (self.high - self.low) / f64::from(count) {
+            each if each > 43_200.0 => (86_400.0, &[1.0, 2.0, 7.0, 14.0, 28.0]),
+            each if each > 1_800.0 => (3_600.0, &[1.0, 2.0, 3.0, 6.0, 12.0]),
+            each if each > 30.0 => (60.0, &[1.0, 2.0, 5.0, 10.0, 15.0, 30.0]),
+            each if each > 1.0 => (1.0, &[2.0, 5.0, 10.0, 15.0, 30.0]),
+            _ => return self.ticks(count),
         };
-        let inner = Self { low: self.low / unit, high: self.high / unit, ..*self };
-        let steps: &[f64] = if unit > 1.0 { &[1.0, 2.0, 3.0, 6.0, 12.0, 30.0, 60.0] } else { &[1.0, 2.0, 5.0, 10.0] };
-        inner.round_ticks(count, steps).into_iter().map(|tick| tick * unit).collect()
+        self.round_ticks(count, steps, unit)
     }
 
-    #[expect(clippy::cast_possible_truncation, reason = "an exponent of a finite number")]
-    fn round_ticks(&self, count: u32, steps: &[f64]) -> Vec<f64> {
+    /// Returns the multiples of the first step that is large enough. `steps` are multiples of `unit`.
+    fn round_ticks(&self, count: u32, steps: &[f64], unit: f64) -> Vec<f64> {
         let rough = (self.high - self.low) / f64::from(count.max(1));
-        let power = if steps.len() > 4 && rough >= 1.0 { 1.0 } else { 10_f64.powi(rough.log10().floor() as i32) };
-        let step = steps.iter().map(|step| step * power).find(|step| *step >= rough).unwrap_or(rough);
+        let step =
+            steps.iter().map(|step| step * unit).find(|step| *step >= rough).unwrap_or((rough / unit).ceil() * unit);
         if !step.is_finite() || step <= 0.0 {
             return Vec::new();
         }
@@ -178,6 +177,8 @@ mod tests {
         assert_eq!(scale(-1.0, 1.0).ticks(4), [-1.0, -0.5, 0.0, 0.5, 1.0]);
         assert_eq!(scale(0.0, 86_400.0).time_ticks(5), [0.0, 21_600.0, 43_200.0, 64_800.0, 86_400.0]);
         assert_eq!(scale(0.0, 300.0).time_ticks(5), [0.0, 60.0, 120.0, 180.0, 240.0, 300.0]);
+        assert_eq!(scale(0.0, 200.0).time_ticks(5), [0.0, 60.0, 120.0, 180.0]);
+        assert_eq!(scale(0.0, 12_000.0).time_ticks(5), [0.0, 3_600.0, 7_200.0, 10_800.0]);
         for (low, high) in [(0.0, 0.0), (5.0, 5.0), (f64::MIN, f64::MAX), (0.0, 1e-300), (1e300, 1.1e300)] {
             let scale = scale(low, high);
             assert!(scale.ticks(5).len() <= 12 && scale.time_ticks(5).len() <= 50, "{low} to {high}");

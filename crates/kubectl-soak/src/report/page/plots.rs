@@ -61,6 +61,7 @@ fn samples(run: &RunRecords) -> &[MonitorRecord] {
 /// Returns the thresholds of a check if they can be drawn among the samples.
 fn limits(CheckResult { evidence, .. }: &CheckResult) -> Vec<Limit> {
     let limit = match evidence.statistic {
+        _ if evidence.is_partial() || evidence.of.is_some() => return Vec::new(),
         Some(Statistic::GrowthPerHour) => Limit::PerHour,
         Some(Statistic::Min | Statistic::Max | Statistic::Mean) => Limit::Level,
         Some(statistic) if statistic.quantile().is_some() => Limit::Level,
@@ -84,14 +85,17 @@ impl<'a> Plots<'a> {
     pub(super) fn draw_check(&self, check: &CheckResult) -> (String, String) {
         let (evidence, name) = (&check.evidence, &check.status.name);
         let charts = [Self::draw_load, Self::draw_samples];
-        charts.into_iter().find_map(|draw| draw(self, check).filter(|(_, chart)| !chart.is_empty())).unwrap_or_else(
-            || {
+        // These charts show all samples, so their threshold would be wrong for a part of the time.
+        charts
+            .into_iter()
+            .filter(|_| !evidence.is_partial())
+            .find_map(|draw| draw(self, check).filter(|(_, chart)| !chart.is_empty()))
+            .unwrap_or_else(|| {
                 let thresholds: Vec<f64> = evidence.min.into_iter().chain(evidence.max).collect();
                 let chart =
                     evidence.value.map(|value| bars::draw_values(name, &[(name, value)], &thresholds, &evidence.unit));
-                (evidence.metric.clone(), chart.unwrap_or_default())
-            },
-        )
+                (evidence.quantity(), chart.unwrap_or_default())
+            })
     }
 
     #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
@@ -155,8 +159,7 @@ impl<'a> Plots<'a> {
             let before = self.before.get(metric.name.as_str()).into_iter().flat_map(|series| &series.values);
             before.chain([&metric.min]).all(|value| (value - metric.max).abs() < f64::EPSILON)
         };
-        // The timeline has the rates, errors and latencies of loads.
-        let metrics = report.metrics.iter().filter(|it| !it.name.starts_with("loads.") && !has_chart(report, &it.name));
+        let metrics = report.shown_metrics().filter(|it| !has_chart(report, &it.name));
         let (constant, varying): (Vec<_>, Vec<_>) = metrics.partition(is_constant);
         let metrics = varying.into_iter().filter_map(|it| {
             Some(figure(&it.name, self.draw_metric(it, &[])?, format::describe_drift(&it.drift, &it.unit)))

@@ -55,12 +55,17 @@ pub(super) fn describe(report: &Report, run: &RunRecords, plots: &Plots<'_>, nam
             }
             (None, None) => (String::new(), Vec::new()),
         };
+        let period = match &subject {
+            Subject::Check(check) => check.evidence.periods.first().map(|it| [it.from, it.until]),
+            Subject::Group(..) => None,
+        };
+        let period = period.or_else(|| section.and_then(|it| Some([it.started_at, it.finished_at?])));
         let is_shown = !blocks.is_empty() && shown.len() < MAX_EVIDENCE && shown.insert(source.clone());
         context! {
             sentence, caption, source,
             chart => Value::from_safe_string(chart),
             fault => section.zip(at).and_then(|(section, at)| preceding_fault(section, at)),
-            period => section.and_then(|it| Some([it.started_at, it.finished_at?].map(|at| at.timestamp_millis()).to_vec())),
+            period => period.map(|times| times.map(|at| at.timestamp_millis()).to_vec()),
             has_evidence => !blocks.is_empty(),
             evidence => Value::from(Serde(if is_shown { blocks } else { Vec::new() })),
             ..own
@@ -103,7 +108,11 @@ fn worst_moment<'a>(
             chrono::TimeDelta::from_std(std::time::Duration::try_from_secs_f64(worst.seconds).ok()?).ok()?,
         )
     };
-    let at = of_load().or_else(|| Some(cause::monitor_of(run, metric)?.0.lines.first()?.at));
+    let own = check.evidence.periods.first().filter(|_| check.evidence.is_partial());
+    let at = own
+        .map(|it| it.from + (it.until - it.from) / 2)
+        .or_else(of_load)
+        .or_else(|| Some(cause::monitor_of(run, metric)?.0.lines.first()?.at));
     (at.and_then(|at| run.sections().find(|it| it.started_at <= at && it.finished_at.is_some_and(|end| at <= end))), at)
 }
 

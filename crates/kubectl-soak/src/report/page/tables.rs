@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use minijinja::{Value, context};
+use minijinja::{Value, context, value::Serde};
 
 use crate::report::{
-    ChangeVerdict, ComparisonReport, Estimate, FailureGroup, FaultSummary, MetricReport, Report, RunRecords,
-    cause::MAX_GROUPS, document::LoadReport, format, loads,
+    ChangeVerdict, ComparisonReport, Estimate, FailureGroup, MetricReport, Report, RunRecords, cause::MAX_GROUPS,
+    document::LoadReport, format, loads, table::NONE,
 };
 use soak_api::{
     records::{AlertRecord, ObjectState, SnapshotTrigger},
@@ -21,15 +21,16 @@ const MAX_OBJECTS: (usize, usize) = (100, 12);
 
 /// Returns the variables of the template for all tables.
 pub(super) fn all(report: &Report, run: &RunRecords) -> Value {
+    let (compared, not_compared) = report.baseline.as_ref().map(|it| format::split_comparison(&it.metrics)).unzip();
     context! {
-        fault_columns => format::FAULT_COLUMNS.to_vec(),
-        faults => report.faults.iter().map(|fault| fault_row(report, fault)).collect::<Vec<_>>(),
-        load_columns => loads::COLUMNS.to_vec(),
+        faults => Value::from(Serde(format::fault_table(report))),
         loads => report.loads.iter().map(load_section).collect::<Vec<_>>(),
         alerts => alert_rows(report),
         snapshots => snapshot_rows(run),
-        metrics => report.metrics.iter().map(metric_row).collect::<Vec<_>>(),
-        comparison => report.baseline.as_ref().map(|it| it.metrics.iter().map(comparison_row).collect::<Vec<_>>()),
+        metrics => report.shown_metrics().map(metric_row).collect::<Vec<_>>(),
+        has_drifts => report.shown_metrics().any(|metric| format::drift(metric) != NONE),
+        comparison => compared.map(|rows| rows.into_iter().map(comparison_row).collect::<Vec<_>>()),
+        not_compared => not_compared.flatten(),
         success_p => report.baseline.as_ref().and_then(|it| it.success_p_value).map(format::p_value),
         inconclusive => report.inconclusive_failures.iter().take(MAX_GROUPS).map(failure_row).collect::<Vec<_>>(),
         tolerated => report.tolerated_failures.iter().take(MAX_GROUPS).map(failure_row).collect::<Vec<_>>(),
@@ -40,25 +41,7 @@ pub(super) fn all(report: &Report, run: &RunRecords) -> Value {
     }
 }
 
-/// Returns a fault with the worst of its effects on a load.
-fn fault_row(report: &Report, fault: &FaultSummary) -> Value {
-    let (phase, step) = (&fault.counts.phase, &fault.counts.step);
-    let effects = report
-        .loads
-        .iter()
-        .flat_map(|load| &load.faults)
-        .filter(|it| (&it.worst.phase, &it.worst.step) == (phase, step));
-    let worst = effects.max_by_key(|it| it.failed_requests);
-    context! {
-        phase, step,
-        cells => format::fault_cells(report, fault).to_vec(),
-        failing => worst.filter(|it| it.failed_requests > 0).map(|it| format::duration(it.longest_failing_seconds)),
-        latencies => worst.map(|it| [&it.worst.before, &it.worst.during].map(|it| loads::latency(it.p99_seconds)).to_vec()),
-    }
-}
-
 fn load_section(LoadReport { results, .. }: &LoadReport) -> Value {
-    let rows = loads::rows(results).into_iter().map(|(name, cells)| context! { name, cells => cells.to_vec() });
     let achieved = results.total.figures.rate(results.seconds);
     // A script decides how many requests an iteration sends.
     let requested =
@@ -71,7 +54,7 @@ fn load_section(LoadReport { results, .. }: &LoadReport) -> Value {
         achieved => achieved.map(format::number),
         requested => requested.map(format::number),
         last_error => results.last_error.clone(),
-        rows => rows.collect::<Vec<_>>(),
+        table => Value::from(Serde(loads::table(results))),
     }
 }
 
@@ -193,6 +176,7 @@ fn comparison_row(row: &ComparisonReport) -> Value {
         adjusted => row.adjusted.map(format::p_value),
         counts => format!("{} / {}", row.count_before, row.count_after),
         verdict => format::change(row),
+        outlier => value(row.outlier.filter(|_| row.verdict == ChangeVerdict::Unclear)),
         tail => format::is_tail(row),
         class => class,
     }

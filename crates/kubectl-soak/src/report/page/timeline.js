@@ -141,7 +141,9 @@
   });
 
   panels.forEach(({ title, unit, style, lines }, index) => {
-    const caption = element(root, "p", "panel", title);
+    // The legend of many lines wraps. Its numbers have a fixed width, so that the charts don't move under the pointer.
+    const isMany = lines.length > 2;
+    const caption = element(root, "p", isMany ? "panel many" : "panel", title);
     const readouts = lines.map((line) => {
       const readout = element(caption, "span", "value");
       element(readout, "i", "key line").style.borderColor = `var(--${line.color})`;
@@ -178,8 +180,9 @@
       onPoint: (time) => {
         for (const line of readouts) {
           const value = time === null ? null : valueAt(line, time);
-          line.readout.hidden = value === null && (time !== null || !line.name || lines.length > 3);
-          line.label.textContent = `${line.name} ${value === null ? "" : format(value)}`;
+          line.readout.hidden = value === null && !isMany && (time !== null || !line.name);
+          line.label.textContent = `${line.name} `;
+          element(line.label, "span", "number", value === null ? "" : format(value));
         }
       },
     });

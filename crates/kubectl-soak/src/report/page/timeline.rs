@@ -153,8 +153,23 @@ impl Origin {
             }
         }
         pods.extend(self.pod_marks(run, pods.is_empty()));
-        let lanes =
-            [("cycles", cycles), ("phases", phases), ("faults", faults), ("alerts", alerts), ("restarts", pods)];
+        let checks = report.checks.iter().flat_map(|check| {
+            let description = format!("{}: failed in this period", check.status.name);
+            check
+                .evidence
+                .periods
+                .iter()
+                .take(MAX_POINTS)
+                .map(move |it| self.mark(it.from, Some(it.until), "bad", &description))
+        });
+        let lanes = [
+            ("checks", checks.collect()),
+            ("cycles", cycles),
+            ("phases", phases),
+            ("faults", faults),
+            ("alerts", alerts),
+            ("restarts", pods),
+        ];
         lanes.into_iter().map(|(name, marks)| Lane { name, marks }).collect()
     }
 

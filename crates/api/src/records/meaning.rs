@@ -1,0 +1,68 @@
+//! Meaning of a verdict for the system under test. Reports, notifications and the terminal share it.
+
+use super::{LoadRecord, Verdict};
+use crate::{
+    Reason, RunState,
+    checkpoint::{Cause, CheckResult, RunPhase},
+    spec::criteria::Statistic,
+};
+
+impl Reason {
+    /// Returns whether a run that fails for this reason has found that the system under test misses its criteria.
+    pub const fn judges_system(&self) -> bool {
+        matches!(
+            self,
+            Self::CriteriaNotMet
+                | Self::FailurePolicyExceeded
+                | Self::AlertFiring
+                | Self::DeadlineExceeded
+                | Self::CleanupFailed
+        )
+    }
+}
+
+impl Verdict {
+    /// Returns whether the run has failed because of its spec or its environment, after a number of cycles.
+    pub fn is_missing(&self, cycles: u32) -> bool {
+        // A load that has worked fails because of its requests, or because its script says so.
+        let is_load_verdict =
+            self.reason == Reason::LoadFailed && (cycles > 0 || matches!(self.cause, Cause::FailedRequests { .. }));
+        self.phase == RunPhase::Failed && !self.reason.judges_system() && !is_load_verdict
+    }
+}
+
+impl RunState {
+    /// Returns whether the run has [no verdict](Verdict::is_missing) although it has failed.
+    pub fn lacks_verdict(&self) -> bool {
+        let verdict =
+            Verdict { phase: self.phase, reason: self.reason.clone(), message: String::new(), cause: self.cause() };
+        verdict.is_missing(self.cycles.completed)
+    }
+
+    /// Returns [`find_untested`] for a run that has succeeded with at least one cycle.
+    pub fn untested(&self) -> Vec<String> {
+        if self.phase != RunPhase::Succeeded || self.cycles.completed == 0 {
+            return Vec::new();
+        }
+        let loads: Vec<LoadRecord> = self.loads.iter().map(LoadRecord::for_summary).collect();
+        let has_fault = !self.history.faults.is_empty() || self.tested_faults.values().any(|cycles| *cycles > 0);
+        find_untested(&loads.iter().collect::<Vec<_>>(), has_fault, self.check_results())
+    }
+}
+
+/// Returns the usual parts of a soak that a run lacks, such as `no fault`.
+pub fn find_untested(loads: &[&LoadRecord], has_fault: bool, checks: &[CheckResult]) -> Vec<String> {
+    let has_leak_check = checks.iter().map(|check| &check.evidence).any(|evidence| {
+        evidence.statistic == Some(Statistic::GrowthPerHour)
+            && ["monitors.", "steps."].iter().any(|prefix| evidence.metric.starts_with(prefix))
+    });
+    let missing = [(loads.is_empty(), "no load"), (!has_fault, "no fault"), (!has_leak_check, "no leak check")];
+    let unjudged =
+        loads.iter().filter(|load| load.unjudged).map(|load| format!("nothing judges the load {}", load.name));
+    missing.into_iter().filter(|(is_missing, _)| *is_missing).map(|(_, part)| part.to_owned()).chain(unjudged).collect()
+}
+
+/// Returns the line `Not tested: ...`, or `None` if nothing is missing.
+pub fn describe_untested(parts: &[String]) -> Option<String> {
+    (!parts.is_empty()).then(|| format!("Not tested: {}", parts.join(", ")))
+}
