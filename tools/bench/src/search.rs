@@ -1,5 +1,7 @@
 //! Benchmark `search`: cost and error rates of searches. The engine decides, and a simulation provides the final states of the runs.
 
+mod worlds;
+
 use std::{f64::consts::TAU, time::Instant};
 
 use anyhow::{Result, bail};
@@ -30,6 +32,10 @@ const CHECK: &str = "latency";
 struct Finished {
     /// Answer of a search that has succeeded.
     answer: Option<Answer>,
+    /// Best answer, however the search has ended.
+    last_answer: Answer,
+    /// Whether the search has found an answer or no difference within its budget.
+    has_concluded: bool,
     runs: usize,
     cycles: u32,
 }
@@ -39,11 +45,12 @@ pub fn measure() -> Result<Results> {
     let (started, mut results) = (Instant::now(), Results::new("search"));
     let [right, cycles] = means(|rng| first_bad(rng, 0.02, 0.2))?;
     results.at_least("firstBadRightRate", right, 0.95);
-    results.at_most("firstBadMeanCycles", cycles, 170.0);
+    results.at_most("firstBadMeanCycles", cycles, 255.0);
     results.at_most("firstBadFalseCulpritRate", 1.0 - means(|rng| first_bad(rng, 0.2, 0.2))?[0], 0.05);
     let [right, cycles] = means(faults)?;
     results.at_least("faultsRightRate", right, 0.93);
     results.record("faultsMeanCycles", rounded(cycles));
+    worlds::measure(&mut results)?;
     let [error, runs] = means(capacity)?;
     results.at_most("capacityError", error, 0.05);
     results.record("capacityMeanRuns", rounded(runs));
@@ -76,8 +83,15 @@ fn simulate(field: &str, question: &Value, mut run: impl FnMut(usize, u32) -> Ru
         let decision = decide(&search, &observation, DateTime::UNIX_EPOCH);
         let status = search.status.insert(decision.status);
         if status.phase.is_final() {
-            let answer = status.answer.take().filter(|_| status.phase == SearchPhase::Succeeded);
-            return Ok(Finished { answer, runs: status.runs.len(), cycles });
+            let answer = status.answer.clone().filter(|_| status.phase == SearchPhase::Succeeded);
+            let has_concluded = [Reason::Answered, Reason::NoDifference].contains(&status.reason);
+            return Ok(Finished {
+                answer,
+                has_concluded,
+                last_answer: status.answer.take().unwrap_or_default(),
+                runs: status.runs.len(),
+                cycles,
+            });
         }
         observation.runs.clear();
         for effect in decision.effects {

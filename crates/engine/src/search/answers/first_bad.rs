@@ -1,17 +1,21 @@
 //! `firstBad`: the first version from which a failure occurs.
 
-use super::{Analysis, Next, Results, Wording, percent, rounded, share};
-use soak_analysis::search::{Trials, first_bad::Posterior};
+use super::{Analysis, Next, Results, Sample, Wording, percent, rounded, share};
+use soak_analysis::search::{Run, Trials, count, find_unconfirmed, first_bad::Posterior};
 use soak_api::{
     spec::soaksearch::{Candidate::Version, FirstBad},
     status::search::Answer,
 };
 
+/// Probability of an earlier regression from which the answer names it.
+const EARLIER_REGRESSION: f64 = 0.8;
+
 /// Evidence of the runs about the versions, which are indexes in `values`.
 struct Belief<'a> {
     results: &'a Results<'a>,
-    /// Cycles of each version.
-    cycles: Vec<Trials>,
+    sample: Sample,
+    /// Runs of each version.
+    trials: Vec<Trials>,
     posterior: Posterior,
     /// Most probable first bad version. 0 stands for no difference between the versions.
     best: usize,
@@ -19,13 +23,11 @@ struct Belief<'a> {
 }
 
 pub(super) fn analyze(results: &Results<'_>, question: &FirstBad) -> Analysis {
-    let cycles_of = |index| results.runs().filter(|run| run.tests(Version(index))).map(|run| results.trials(run)).sum();
-    let cycles: Vec<Trials> = (0..question.values.len().max(2)).map(cycles_of).collect();
-    let longest_run = results.runs().map(|run| results.trials(run).cycles()).fold(1, u32::max);
-    let posterior = Posterior::new(&cycles, longest_run);
-    let probabilities = posterior.probabilities();
-    let best = (0..cycles.len()).max_by(|a, b| probabilities[*a].total_cmp(&probabilities[*b])).unwrap_or(0);
-    let belief = Belief { results, cycles, posterior, best, probability: probabilities[best] };
+    let sample = results.trials(Version(0));
+    let trials = by_version(&sample.runs, question.values.len().max(2));
+    let posterior = Posterior::new(&trials);
+    let (best, probabilities) = (posterior.best(), posterior.probabilities().to_vec());
+    let belief = Belief { results, sample, trials, posterior, best, probability: probabilities[best] };
 
     let Wording { summary, sentence } = belief.describe();
     let mut answer = Answer {
@@ -41,9 +43,17 @@ pub(super) fn analyze(results: &Results<'_>, question: &FirstBad) -> Analysis {
     Analysis { answer, sentence, next: belief.next() }
 }
 
+fn by_version(runs: &[Run], versions: usize) -> Vec<Trials> {
+    (0..versions).map(|index| count(runs, |candidate| candidate == u32::from(Version(index)))).collect()
+}
+
+fn sum(trials: &[Trials]) -> Trials {
+    trials.iter().copied().sum()
+}
+
 impl Belief<'_> {
     const fn last(&self) -> usize {
-        self.cycles.len() - 1
+        self.trials.len() - 1
     }
 
     fn is_certain(&self) -> bool {
@@ -51,7 +61,7 @@ impl Belief<'_> {
     }
 
     fn next(&self) -> Next {
-        let is_tested = |index: usize| self.cycles[index].cycles() > 0;
+        let is_tested = |index: usize| self.trials[index].runs() > 0;
         let is_testable = |index: &usize| self.results.why_untestable(Version(*index)).is_none();
         let lacks_failure = self.results.failure.is_none() && !self.is_certain();
         if !is_tested(self.last()) || (lacks_failure && is_tested(0)) {
@@ -61,7 +71,7 @@ impl Belief<'_> {
             return Next::test(Version(0));
         }
         if self.is_certain() {
-            return if self.best == 0 { Next::NO_DIFFERENCE } else { Next::ANSWERED };
+            return self.confirm();
         }
         // Only a run of a version in the range, other than its last one, can divide it.
         if let Some((from, to)) = self.posterior.range(self.results.confidence)
@@ -74,6 +84,30 @@ impl Belief<'_> {
         Next::test(Version(most_informative.map_or(self.last(), |(index, _)| index)))
     }
 
+    /// Tests both sides of a certain answer once more, and then ends the search.
+    fn confirm(&self) -> Next {
+        let (sides, end) = match self.best {
+            0 => ([self.last(), 0], Next::NO_DIFFERENCE),
+            best => ([best, best - 1], Next::ANSWERED),
+        };
+        let is_certain = |runs: &[Run]| {
+            Posterior::new(&by_version(runs, self.trials.len())).probabilities()[self.best] >= self.results.confidence
+        };
+        let side = find_unconfirmed(&self.sample.runs, &sides.map(|index| Version(index).into()), is_certain);
+        side.map_or(end, |side| Next::test(Version(side as usize)))
+    }
+
+    /// Returns the end of a sentence if the versions before the answer don't fail equally often either.
+    fn describe_earlier_regression(&self) -> Option<String> {
+        let earlier = Some(&self.trials[..self.best]).filter(|earlier| earlier.len() > 1)?;
+        let posterior = Some(Posterior::new(earlier)).filter(|it| 1.0 - it.probabilities()[0] >= EARLIER_REGRESSION)?;
+        let probability = |index: &usize| posterior.probabilities()[*index];
+        let first = (1..earlier.len()).max_by(|a, b| probability(a).total_cmp(&probability(b)))?;
+        let [before, after] = [&earlier[..first], &earlier[first..]].map(|it| share(sum(it)));
+        let name = self.results.name(Version(first));
+        Some(format!("; an earlier version also fails more often: {after} runs from {name} on, and {before} before it"))
+    }
+
     fn describe(&self) -> Wording {
         let name = |index| self.results.name(Version(index));
         let best = name(self.best);
@@ -81,9 +115,10 @@ impl Belief<'_> {
         let summary = format!("{best} ({chance})");
         match self.posterior.range(self.results.confidence) {
             Some((from, to)) if from == to => {
-                let before = share(self.cycles[..self.best].iter().copied().sum());
-                let after = share(self.cycles[self.best..].iter().copied().sum());
-                let evidence = format!("{after} cycles fail from there on, and {before} before");
+                let before = share(sum(&self.trials[..self.best]));
+                let after = self.sample.describe(sum(&self.trials[self.best..]));
+                let earlier = self.describe_earlier_regression().unwrap_or_default();
+                let evidence = format!("{after} from there on, and {before} before{earlier}");
                 Wording { summary, sentence: format!("{best} is the first bad version ({chance}): {evidence}") }
             }
             Some((from, to)) => {
@@ -95,9 +130,9 @@ impl Belief<'_> {
                 let newest = name(self.last());
                 let claim = if self.is_certain() { "doesn't fail" } else { "is not known to fail" };
                 let evidence = format!(
-                    "{} cycles fail with {newest}, and {} with {oldest}",
-                    share(self.cycles[self.last()]),
-                    share(self.cycles[0])
+                    "{} with {newest}, and {} with {oldest}",
+                    self.sample.describe(self.trials[self.last()]),
+                    share(self.trials[0])
                 );
                 Wording {
                     summary: if self.best == 0 { format!("no difference ({chance})") } else { summary },

@@ -7,7 +7,7 @@ mod comparison;
 mod first_bad;
 mod minimal_faults;
 
-use soak_analysis::search::Trials;
+use soak_analysis::search::{Run, Trials};
 use soak_api::{
     Reason,
     spec::soaksearch::{Candidate, FaultSet, Question},
@@ -17,6 +17,8 @@ use soak_api::{
 
 /// Number of runs in a row without a result after which a candidate is untestable.
 const MAX_SKIPS: usize = 3;
+/// Number of failures of a good candidate that are no coincidence.
+const MIN_FAILURES: usize = 3;
 /// Maximum length of a value in a sentence, in bytes.
 const MAX_VALUE: usize = 120;
 
@@ -110,14 +112,46 @@ impl Results<'_> {
         run.outcome == Some(RunOutcome::Failed) && self.failure.is_none_or(|failure| *failure == run.cause)
     }
 
-    fn trials(&self, run: &SearchRun) -> Trials {
-        Trials { clean: run.clean_cycles, failed: self.has_failed(run).into() }
+    /// Returns the middle one of the numbers of cycles that preceded the failure.
+    fn usual_clean_cycles(&self) -> u32 {
+        let mut cycles: Vec<u32> = self.runs().filter(|run| self.has_failed(run)).map(|run| run.clean_cycles).collect();
+        cycles.sort_unstable();
+        cycles.get(cycles.len().saturating_sub(1) / 2).copied().unwrap_or(0)
     }
 
-    /// Returns why the last runs of a candidate have shown nothing: they were skipped, or another failure has ended their first cycle.
+    /// Returns the runs that say something about the failure. Another failure can end a run before that one usually occurs.
+    fn evidence(&self) -> impl Iterator<Item = &SearchRun> {
+        let usual = self.usual_clean_cycles();
+        self.runs().filter(move |run| self.is_evidence(run, usual))
+    }
+
+    fn is_evidence(&self, run: &SearchRun, usual_clean_cycles: u32) -> bool {
+        let needed = if run.outcome == Some(RunOutcome::Succeeded) { 0 } else { usual_clean_cycles };
+        self.has_failed(run) || run.clean_cycles > needed
+    }
+
+    /// Returns the evidence for a comparison with a candidate that is known to be good. If most of its runs fail too, the runs are too long
+    /// to show a difference, and only a failure counts that comes as early as usual.
+    fn trials(&self, good: Candidate) -> Sample {
+        let (failed, clean): (Vec<_>, Vec<_>) =
+            self.evidence().filter(|run| run.tests(good)).partition(|run| self.has_failed(run));
+        let usual = self.usual_clean_cycles();
+        let is_too_long = failed.len() >= MIN_FAILURES
+            && failed.len() > 2 * clean.len()
+            && failed.iter().any(|run| run.clean_cycles > usual);
+        let limit = is_too_long.then_some(usual + 1);
+        let trial = |run: &SearchRun| Run {
+            candidate: run.candidate,
+            has_failed: self.has_failed(run) && limit.is_none_or(|limit| run.clean_cycles < limit),
+        };
+        Sample { runs: self.evidence().map(trial).collect(), limit }
+    }
+
+    /// Returns why the last runs of a candidate have shown nothing: they were skipped, or another failure has ended them too early.
     fn why_untestable(&self, candidate: Candidate) -> Option<String> {
         let finished = self.status.runs.iter().rev().filter(|run| run.tests(candidate) && run.outcome.is_some());
-        let useless: Vec<_> = finished.take_while(|run| run.clean_cycles == 0 && !self.has_failed(run)).collect();
+        let usual = self.usual_clean_cycles();
+        let useless: Vec<_> = finished.take_while(|run| !self.is_evidence(run, usual)).collect();
         if useless.len() < MAX_SKIPS {
             return None;
         }
@@ -126,8 +160,23 @@ impl Results<'_> {
     }
 }
 
+/// Runs that say something about the failure that a search follows.
+struct Sample {
+    runs: Vec<Run>,
+    /// Number of cycles within which a failure counts. Unset if each one does.
+    limit: Option<u32>,
+}
+
+impl Sample {
+    /// Returns a text such as `4 of 5 runs fail`.
+    fn describe(&self, trials: Trials) -> String {
+        let limit = self.limit.map(|limit| format!(" by cycle {limit}")).unwrap_or_default();
+        format!("{} runs fail{limit}", share(trials))
+    }
+}
+
 fn share(trials: Trials) -> String {
-    format!("{} of {}", trials.failed, trials.cycles())
+    format!("{} of {}", trials.failed, trials.runs())
 }
 
 /// Formats a probability. It is rounded down, because no answer is certain.

@@ -14,6 +14,60 @@ fn first_bad_version_is_found_after_both_ends() {
 }
 
 #[test]
+fn answer_is_confirmed_on_both_sides_and_counts_runs() {
+    let world = World::new(versions()).complete(|version, _| fails_if(version >= 4));
+    world.assert_ended(Succeeded, "Answered", "runs fail from there on, and 0 of ");
+    assert_eq!(world.status().runs.iter().rev().take(2).map(|run| run.candidate).collect::<Vec<_>>(), [3, 4]);
+}
+
+#[test]
+fn lucky_runs_of_bad_versions_do_not_mislead_search() {
+    let failed = || with_check(ended(RunPhase::Failed, Reason::CriteriaNotMet), Outcome::Failed, 3.0);
+    for (first, lucky) in (1..8).flat_map(|first| (0..3).map(move |lucky| (first, lucky))) {
+        let result = |version, run: usize| if version >= first && run % 3 != lucky { failed() } else { succeeded() };
+        World::new(versions()).complete(result).assert_ended(
+            Succeeded,
+            "Answered",
+            &format!("v{first} is the first bad"),
+        );
+    }
+}
+
+#[test]
+fn earlier_failure_shows_bad_version_if_all_runs_fail() {
+    let after = |cycles: u32| RunState {
+        cycles: CycleCounts { succeeded: cycles, failed: 1, ..CycleCounts::default() },
+        ..failed_in("order")
+    };
+    let result = |version, run: usize| after([1, 0, 2][run % 3] + if version >= 5 { 0 } else { 40 });
+    World::new(versions()).complete(result).assert_ended(Succeeded, "Answered", "v5 is the first bad version");
+}
+
+#[test]
+fn answer_names_earlier_regression_that_it_has_seen() {
+    let mut world = World::new(versions());
+    let runs = [(0, 0), (2, 0), (3, 6), (5, 6), (6, 20), (7, 20)].into_iter().flat_map(|(candidate, failures)| {
+        (0..20).map(move |run| {
+            let (outcome, cause) = if run < failures { ("Failed", "check p99") } else { ("Succeeded", "") };
+            json!({"name": "r", "candidate": candidate, "created": true, "outcome": outcome, "cause": cause, "cleanCycles": u8::from(cause.is_empty())})
+        })
+    });
+    world.search.status = serde_json::from_value(json!({"runs": runs.collect::<Vec<_>>()})).unwrap();
+    let world = world.complete(|version, _| {
+        if version >= 6 {
+            with_check(ended(RunPhase::Failed, Reason::CriteriaNotMet), Outcome::Failed, 3.0)
+        } else {
+            succeeded()
+        }
+    });
+    world.assert_ended(
+        Succeeded,
+        "Answered",
+        "an earlier version also fails more often: 12 of 41 runs from v3 on, and 0 of 40 before it",
+    );
+}
+
+#[test]
 fn equal_ends_have_no_culprit() {
     for is_bad in [|_| true, |_| false, |version| version < 3] {
         let world = World::new(versions()).complete(|version, _| fails_if(is_bad(version)));
@@ -58,7 +112,7 @@ fn minimal_faults_are_found_after_empty_set() {
         (0, &["pause".into(), "drop".into()][..])
     );
     search(|_| true).assert_ended(Inconclusive, "NoDifference", "also occurs without any of the faults");
-    search(|_| false).assert_ended(Inconclusive, "NoDifference", "with all faults: 0 of 60 cycles fail");
+    search(|_| false).assert_ended(Inconclusive, "NoDifference", "No failure has occurred with all faults: 0 of ");
 }
 
 #[test]
