@@ -40,10 +40,12 @@ fn points(load: &LoadRecord) -> &[PointRecord] {
     &all[all.iter().position(is_warm).unwrap_or(all.len())..]
 }
 
+fn to_delta(seconds: f64) -> Option<TimeDelta> {
+    TimeDelta::from_std(std::time::Duration::try_from_secs_f64(seconds).ok()?).ok()
+}
+
 fn end(point: &PointRecord) -> Option<DateTime<Utc>> {
-    point
-        .from
-        .checked_add_signed(TimeDelta::from_std(std::time::Duration::try_from_secs_f64(point.seconds).ok()?).ok()?)
+    point.from.checked_add_signed(to_delta(point.seconds)?)
 }
 
 fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
@@ -71,7 +73,10 @@ fn percentiles(points: &[PointRecord]) -> impl Iterator<Item = Statistic> {
 }
 
 pub(super) fn find_slow_period(load: &LoadRecord) -> Option<BadPeriod> {
-    find_period(points(load), percentiles(points(load)).next()?, NOTABLE_SECONDS)
+    let mut period = find_period(points(load), percentiles(points(load)).next()?, NOTABLE_SECONDS)?;
+    // A point has the requests that have ended in it, so the slow time has started earlier.
+    period.time.from = period.time.from.checked_sub_signed(to_delta(period.worst)?)?;
+    Some(period)
 }
 
 pub(super) fn find_failing_period(load: &LoadRecord) -> Option<BadPeriod> {
@@ -145,9 +150,11 @@ const fn label(statistic: Statistic) -> &'static str {
     if matches!(statistic, Statistic::P50) { "median latency" } else { statistic.title() }
 }
 
+/// Returns the shortest fault near a time. That of a repeated injection includes the calm time in between.
 fn find_fault(run: &RunRecords, time: TimeRange) -> Option<String> {
-    let mut faults = run.sections().flat_map(phases::faults);
-    faults.find(|fault| fault.from <= time.until && time.from - fault.to <= AFTERMATH).map(|fault| fault.name)
+    let faults = run.sections().flat_map(phases::faults);
+    let near = faults.filter(|fault| fault.from <= time.until && time.from - fault.to <= AFTERMATH);
+    near.min_by_key(|fault| fault.to - fault.from).map(|fault| fault.name)
 }
 
 fn describe_period(subject: &str, period: &BadPeriod, unit: &str, fault: Option<String>) -> String {

@@ -16,6 +16,8 @@ use soak_plan::run::{CheckPlan, LoadFigure, MetricSource};
 
 /// Maximum number of periods of a failed check.
 const MAX_PERIODS: usize = 12;
+/// Longest gap within such a period, in milliseconds. A load has a sample every five seconds.
+const MAX_GAP: i64 = 6_000;
 
 /// Returns the rule for the windows of a check, if it has any.
 pub(super) fn rule(check: &CheckPlan) -> Option<Rule<impl Fn(&Batch, f64) -> Option<f64>>> {
@@ -87,7 +89,8 @@ pub(super) fn find_periods(check: &CheckPlan, samples: &Samples, measured: &Meas
     let (all, width) = (samples.series.buckets(), i64::try_from(samples.series.width()).unwrap_or(i64::MAX));
     let worst = highest(all);
     let bad: Vec<Bucket> = all.iter().filter(|it| excess(it) > 0.0 || excess(it) >= worst).copied().collect();
-    let mut groups: Vec<&[Bucket]> = bad.chunk_by(|one, next| one.index + 1 == next.index).collect();
+    let mut groups: Vec<&[Bucket]> =
+        bad.chunk_by(|one, next| (next.index - one.index - 1).saturating_mul(width) <= MAX_GAP).collect();
     groups.sort_by(|one, other| highest(other).total_cmp(&highest(one)));
     let period = |group: &[Bucket]| {
         to_range([group[0].index, group[group.len() - 1].index + 1].map(|it| it.saturating_mul(width)))
