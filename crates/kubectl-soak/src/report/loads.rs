@@ -1,7 +1,7 @@
 //! Loads in a report: their figures, and the effects of faults on them.
 
 use super::{
-    document::{Estimate, FaultReport, LoadReport, Report},
+    document::{FaultReport, LoadReport, Report},
     format, load_timeline,
     records::RunRecords,
     table::Table,
@@ -48,25 +48,6 @@ pub(super) fn figure(load: &LoadRecord, metric: &str) -> Option<f64> {
         "latency" => figures.p50_seconds,
         "rate" => figures.rate(load.seconds),
         _ => figures.failure_rate(),
-    }
-}
-
-/// Gives the metrics of latencies the percentiles of the loads. Those of the cycles lack the requests between and after them.
-pub(super) fn unify_metrics(Report { loads, metrics, .. }: &mut Report) {
-    for (prefix, requests) in loads.iter().flat_map(|load| load.results.metrics()) {
-        let Some(metric) = metrics.iter_mut().find(|it| it.name.strip_suffix(".latency") == Some(&prefix)) else {
-            continue;
-        };
-        for (estimate, q) in
-            [(&mut metric.p50, 0.5), (&mut metric.p90, 0.9), (&mut metric.p95, 0.95), (&mut metric.p99, 0.99)]
-        {
-            let value = requests.latency.quantile(q).unwrap_or(estimate.value);
-            *estimate = Estimate {
-                value,
-                low: estimate.low.map(|it| it.min(value)),
-                high: estimate.high.map(|it| it.max(value)),
-            };
-        }
     }
 }
 

@@ -115,7 +115,6 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
     };
     report.summary = format::success_summary(&report);
     report.faults = whole_run::faults(run, &report);
-    loads::unify_metrics(&mut report);
     report.no_verdict = report.verdict.is_missing(report.cycles.completed);
     if has_succeeded(&report) && report.cycles.completed > 0 {
         let loads: Vec<_> = loads::summarized(run).collect();
