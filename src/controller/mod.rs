@@ -112,6 +112,7 @@ impl Operator {
             kubernetes_version: version.git_version.into(),
             traces: settings.traces.clone(),
             wakeups,
+            injection_limits: Arc::new(settings.faults.limits.clone()),
             step_settings: soak_actions::steps::StepSettings {
                 networks: settings.networks.clone(),
                 helper_image: settings.faults.helper_image.clone(),

@@ -123,6 +123,7 @@ fn start_monitors(namespace: &str, count: usize, url: &str) -> Monitors {
         })
         .collect();
     let context = MonitorContext {
+        inspectors: soak_actions::monitors::InspectorSettings::default(),
         warn: Arc::new(drop),
         secrets: soak_actions::connection::Secrets::default(),
         observed_until: [].into(),

@@ -36,10 +36,14 @@ pub(crate) fn have_succeeded(pod: &DynamicObject) -> Option<bool> {
 
 /// Returns the container that `kubectl exec` would choose, except that proxies of service meshes come last.
 pub(crate) fn application(pod: &Pod) -> Option<&str> {
+    choose_application(pod, pod.spec.iter().flat_map(|spec| &spec.containers).map(|container| container.name.as_str()))
+}
+
+/// Returns the [`application`] among the names of the containers of a pod.
+pub(crate) fn choose_application<'a>(pod: &impl ResourceExt, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     const PROXIES: [&str; 4] = ["istio-proxy", "linkerd-proxy", "consul-dataplane", "kuma-sidecar"];
-    let default = pod.annotations().get("kubectl.kubernetes.io/default-container");
-    let names = pod.spec.iter().flat_map(|spec| &spec.containers).map(|container| &container.name);
-    names.min_by_key(|name| (Some(*name) != default, PROXIES.contains(&name.as_str()))).map(String::as_str)
+    let default = pod.annotations().get("kubectl.kubernetes.io/default-container").map(String::as_str);
+    names.min_by_key(|name| (Some(*name) != default, PROXIES.contains(name)))
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 
 pub mod connection;
 mod declared_containers;
+mod ephemeral;
 pub mod evidence;
 pub mod faults;
 mod log_lines;

@@ -4,11 +4,13 @@ use std::ops::RangeInclusive;
 
 use crate::{
     Bucket, Series, Verdict,
-    growth::{Goal, Growth, growth_of},
+    growth::{FULL, Goal, Growth, Revision, growth_of},
 };
 
 /// Levels at which a young life only warms up, as shares of the level of a longer life.
 const WARM_UP_LEVELS: RangeInclusive<f64> = 0.5..=1.15;
+/// Time for which the memory of a healthy program can grow steadily under a new load, in milliseconds.
+const WARM_UP_TIME: f64 = 270_000.0;
 
 /// Samples of a pod, an object or a time series.
 #[derive(Clone, Copy, Debug)]
@@ -16,6 +18,14 @@ pub struct Subject<'a> {
     pub samples: &'a Series,
     /// Number of restarts over time, if the subject has them.
     pub restarts: Option<&'a Series>,
+    /// Set if the samples are the memory of a pod.
+    pub memory: Option<Memory>,
+}
+
+/// Memory of a pod.
+#[derive(Clone, Copy, Debug)]
+pub struct Memory {
+    pub limit: Option<f64>,
 }
 
 /// Growth of the life with the worst verdict.
@@ -55,6 +65,22 @@ impl Life<'_> {
 
     fn milliseconds(&self) -> f64 {
         self.period().1 - self.period().0
+    }
+
+    /// Corrects the growth of memory: a short life fails only if its limit is near, and a life at its limit doesn't succeed.
+    fn consider_memory(&self, growth: Growth, Memory { limit }: Memory) -> Growth {
+        let (Some(first), Some(last)) = (self.buckets.first(), self.buckets.last()) else { return growth };
+        let (first, last) = (f64::from(first.min), f64::from(last.mean));
+        let is_limit_near = limit.is_some_and(|limit| last + growth.per_hour.value >= limit);
+        match (growth.verdict, limit.filter(|limit| first < 0.8 * limit && last >= FULL * limit)) {
+            (Verdict::Failed, _) if self.milliseconds() < WARM_UP_TIME && !is_limit_near => {
+                growth.revise(Verdict::Inconclusive, Revision::Young)
+            }
+            (Verdict::Passed | Verdict::Inconclusive, Some(limit)) => {
+                growth.revise(Verdict::Inconclusive, Revision::AtLimit(limit))
+            }
+            _ => growth,
+        }
     }
 
     /// Returns the mean of the last quarter.
@@ -111,7 +137,10 @@ pub fn worst_growth(subjects: &[Subject<'_>], goal: Goal) -> Option<WorstGrowth>
     let goal = Goal { confidence: 1.0 - (1.0 - goal.confidence) / lives.len() as f64, ..goal };
     let judged: Vec<_> = lives
         .iter()
-        .filter_map(|(subject, life)| Some((*subject, life, growth_of(life.buckets, life.end, life.width, goal)?)))
+        .filter_map(|(subject, life)| {
+            let growth = growth_of(life.buckets, life.end, life.width, goal)?;
+            Some((*subject, life, subjects[*subject].memory.map_or(growth, |it| life.consider_memory(growth, it))))
+        })
         .collect();
     let (subject, life, mut growth) = *judged.iter().max_by(|(.., one), (.., other)| {
         let by_verdict = one.verdict.severity().cmp(&other.verdict.severity());

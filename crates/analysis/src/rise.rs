@@ -19,6 +19,10 @@ const STEP_PARTS: usize = 3;
 const LATE: f64 = 0.4;
 /// Share of its slope that a window keeps at most after a warm-up.
 const SLOWDOWN: f64 = 0.408;
+/// Share of a series that must be flat for a rise to have ended.
+const FLAT_END: f64 = 0.15;
+/// Share of the slope of the whole series that a flat part has at most.
+const FLAT: f64 = 0.25;
 /// Share by which the slope of a shorter window must be higher to be reported instead of a longer one.
 const STEEPER: f64 = 0.25;
 
@@ -77,6 +81,8 @@ pub(crate) struct Window {
 pub(crate) struct Rise {
     windows: Vec<Window>,
     confidence: f64,
+    /// Time since which the series has certainly stopped rising.
+    pub(crate) flat_end: Option<f64>,
 }
 
 impl Rise {
@@ -110,7 +116,7 @@ impl Rise {
             let if_significant = std::cmp::max_by_key(window.if_significant, Verdict::Inconclusive, |it| it.severity());
             *window = Window { excess, if_significant, otherwise: Verdict::Inconclusive, ..*window };
         }
-        Some(Self { windows, confidence })
+        Some(Self { windows, confidence, flat_end: series.flat_end() })
     }
 
     /// Returns the confidence that a window needs, so that all of them together have the confidence of the analysis.
@@ -288,6 +294,27 @@ impl Points {
     fn exceeds_earlier_levels(&self, start: usize, rise: f64) -> bool {
         let levels = &self.shape.levels;
         self.allowed < 0.0 || levels[..=start].iter().all(|level| Some(&(level + rise / 2.0)) < levels.last())
+    }
+
+    /// Returns the length of the flat end of a rising series. Returns `None` if the series has paused as long before and then rose again.
+    fn flat_end(&self) -> Option<f64> {
+        let (count, times, values) = (self.times.len(), &self.times, &self.excess);
+        let start = start_of_last(FLAT_END, count);
+        let (whole, last) = (self.slope(0, count)?.value, self.slope(start, count)?);
+        // A series that falls at its end can be a sawtooth.
+        let is_flat = last.value + CLEAR * last.error < FLAT * whole && last.value + self.allowed > -whole;
+        let is_flat_between =
+            |from: usize, to: usize| values[to] - values[from] < FLAT * whole * (times[to] - times[from]);
+        let (end, part) = (values[count - 1], whole * times[count - 1] / 5.0);
+        let is_pause = |from: usize| {
+            let to = from + count - 1 - start;
+            values[from] - values[0] > part && end - values[to] > part && is_flat_between(from, to)
+        };
+        if !is_flat || whole <= 0.0 || (0..start).any(is_pause) {
+            return None;
+        }
+        let since = (0..=start).rev().take_while(|from| is_flat_between(*from, from + 1)).last().unwrap_or(start);
+        Some(times[count - 1] - times[since])
     }
 
     /// Returns whether the noise could hide a slope that doubles the values during the series.

@@ -96,6 +96,11 @@ pub fn bytes(value: f64) -> String {
     format!("{} {name}", number(value / size))
 }
 
+/// Formats a forecast in hours. It is too uncertain for minutes, unless there is little time left.
+pub fn forecast(hours: f64) -> String {
+    duration(if hours < 3.0 { (hours * 60.0).round().max(1.0) * 60.0 } else { hours.round() * 3_600.0 })
+}
+
 /// Formats an interval: `3 s to 5 s`, `at least 3 s`.
 pub fn interval(low: Option<f64>, high: Option<f64>, unit: &str) -> String {
     match (low, high) {

@@ -39,7 +39,7 @@ use soak_plan::{
     protocol::observations::CATCH_UP_TIME, run::PhasePlan,
 };
 
-pub use verdict::checks::baseline;
+pub use verdict::checks::{baseline, leaks::inspections};
 pub use verdict::{FinalStatus, Summary, final_status, summarize};
 
 /// Next status of an object and the effects to perform.

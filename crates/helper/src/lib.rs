@@ -1,17 +1,18 @@
 //! Programs of the operator's image that run in other pods. The node helper pauses the processes of a container, sends signals to them, or
-//! blocks the traffic of a pod. [`artifacts`] prints the files of a step. The workers of loads are in [`soak_load`].
+//! blocks the traffic of a pod. [`artifacts`] prints the files of a step. The programs in [`ephemeral`] run inside of a pod. The workers of loads are in [`soak_load`].
 //!
 //! These programs are part of the operator's binary, so that one image is enough. The node helper does not use the Kubernetes API: its
 //! arguments name a container, an action and a deadline. The helper reverts its fault even if the operator is down, and succeeds only after
 //! it has confirmed this. If a helper is killed, another one reverts the fault ([`HelperMode::Undo`]) without any state of the first.
 //!
-//! This crate may use `soak-load` and `soak-api`, but no client of a cluster.
+//! This crate may use `soak-load`, `soak-pprof`, `soak-analysis` and `soak-api`, but no client of a cluster.
 
 mod action;
 pub mod artifacts;
 mod canary;
 mod dns;
 mod effect;
+pub mod ephemeral;
 mod lifecycle;
 mod network;
 mod partition;
@@ -49,6 +50,8 @@ pub enum ExitStatus {
     Interrupted = 5,
     /// The fault was injected, and then ended with its container.
     TargetLost = 6,
+    /// The target of an ephemeral container has the [user](ephemeral::User) in the termination message, so another container is needed.
+    OtherUser = 7,
 }
 
 impl ExitStatus {
@@ -58,7 +61,14 @@ impl ExitStatus {
         if code == 2 {
             return Self::NotStarted;
         }
-        let known = [Self::Success, Self::TargetMissing, Self::NotStarted, Self::Interrupted, Self::TargetLost];
+        let known = [
+            Self::Success,
+            Self::TargetMissing,
+            Self::NotStarted,
+            Self::Interrupted,
+            Self::TargetLost,
+            Self::OtherUser,
+        ];
         known.into_iter().find(|status| *status as i32 == code).unwrap_or(Self::Failure)
     }
 }
@@ -83,6 +93,12 @@ pub enum Command {
     /// Print the files that a step leaves behind.
     #[command(hide = true)]
     Artifacts(artifacts::Artifacts),
+    /// Measure the resources of another container of this pod.
+    #[command(hide = true)]
+    Inspect(ephemeral::inspect::Inspect),
+    /// End the program of another ephemeral container.
+    #[command(hide = true)]
+    Stop(ephemeral::Stop),
     /// Send a part of a load.
     #[command(hide = true)]
     Load { config: PathBuf },
@@ -137,6 +153,8 @@ pub fn main(command: Command) -> ExitCode {
         Command::Canary(canary) => canary.run().into(),
         Command::Stress(stress) => block_on(stress.run()),
         Command::Artifacts(artifacts) => block_on(artifacts.run()),
+        Command::Inspect(inspect) => block_on(inspect.run()),
+        Command::Stop(stop) => stop.run().into(),
         Command::Load { config } => soak_load::main(&config),
         Command::Install { path } => soak_load::install(&path),
     }

@@ -16,6 +16,15 @@ monitors:
       - name: MemoryNearLimit
         when: has(usage.memory) && has(usage.memoryLimit) && usage.memory > 0.9 * usage.memoryLimit
         for: 5m
+  - name: shop                                   # has the check shop/leaks
+    podLeaks:
+      namespace: shop
+      selector: {matchLabels: {app: shop}}
+      container: web
+      forceCollections: true
+      pprofPort: 6060
+      gauges: {port: 8080, path: /metrics, names: [shop_open_carts]}
+      ignore: [lru.(*Cache).Add, processes]
   - name: replicas
     resource:
       apiVersion: apps/v1

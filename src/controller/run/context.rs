@@ -19,7 +19,10 @@ use crate::{
     controller::driver::{Caches, ControllerContext, wakeups::Wakeups},
     telemetry::Traces,
 };
-use soak_actions::steps::{RunIdentity, StepSettings};
+use soak_actions::{
+    faults::InjectionLimits,
+    steps::{RunIdentity, StepSettings},
+};
 use soak_api::{RunState, SoakRun, records::RunRef};
 use soak_expr::Scope;
 use soak_net::cluster::{client::Account, success_cache::SuccessCache};
@@ -41,6 +44,7 @@ pub struct RunContext {
     pub traces: Option<Traces>,
     pub kubernetes_version: Mutex<String>,
     pub step_settings: StepSettings,
+    pub injection_limits: Arc<InjectionLimits>,
 }
 
 /// Data that a task needs, with the version of the run that requested the effect.

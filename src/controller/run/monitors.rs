@@ -7,13 +7,13 @@ use kube::{Resource, runtime::reflector::ObjectRef};
 
 use super::{cache::RunCache, prepare::plans::PlanResult, redaction::Redactor};
 use crate::controller::run::context::{RunContext, run_identity};
-use soak_actions::monitors::{MonitorCluster, MonitorContext, Monitors};
+use soak_actions::monitors::{InspectorSettings, MonitorCluster, MonitorContext, Monitors};
 use soak_analysis::Series;
 use soak_api::{
     Reason, RunState, SoakRun,
     checkpoint::SectionStatus,
     names::event,
-    records::{AlertRecord, MatchedLine, MonitorRecord, SeriesRecord},
+    records::{AlertRecord, MonitorRecord, SeriesRecord},
 };
 use soak_engine::monitor::{self, bucket_width, was_firing_during};
 use soak_limits::memory::CacheMemory;
@@ -27,6 +27,10 @@ use soak_plan::{
 const RECORD_BUCKETS: usize = 60;
 /// Number of buckets for each resource of a pod in the record of a cycle. The summary has more.
 const POD_BUCKETS: usize = 2;
+/// Lifetime of an inspector in a run that has only a number of cycles.
+const DEFAULT_LIFETIME: Duration = Duration::from_hours(7 * 24);
+/// Maximum lifetime of an inspector.
+const MAX_LIFETIME: Duration = Duration::from_hours(60 * 24);
 
 /// Returns the observations of the monitors. Starts the monitors when the run has started, and stops them when it has
 /// finished.
@@ -47,6 +51,9 @@ pub fn observe(
     let find_cluster = |monitor: &MonitorPlan| monitor_cluster(monitor, status, clusters);
     let mut observations = cache.observe_monitors(status.monitors(), |monitors| {
         if monitors.is_running() {
+            if status.termination.is_some() {
+                monitors.prepare_end();
+            }
             return monitors.update_clusters(&plan.monitors, find_cluster);
         }
         let context = monitor_context(ctx, plan, run, status, started_at, redactor.clone());
@@ -85,6 +92,16 @@ fn monitor_context(
     let identity = run_identity(run);
     let (wakeups, object) = (ctx.wakeups.clone(), ObjectRef::from_obj(run));
     let (events, reference) = (ctx.controller.events.clone(), run.object_ref(&()));
+    let own_redactor = redactor.clone();
+    let inspectors = InspectorSettings {
+        image: ctx.step_settings.helper_image.clone(),
+        limits: ctx.injection_limits.clone(),
+        run_uid: identity.uid.clone(),
+        attempt: status.attempt,
+        lifetime: inspector_lifetime(plan),
+        redact: Arc::new(move |text| own_redactor.redact(text)),
+        is_ending: Arc::new(status.termination.is_some().into()),
+    };
     let warn = move |message| {
         let (reason, message) = (event::QUERY_WARNING.into(), redactor.redact(message));
         events.record(reference.clone(), ObjectEvent { type_: ObjectEventType::Warning, reason, message });
@@ -98,8 +115,15 @@ fn monitor_context(
         scope: monitor::scope(plan, run, status.attempt),
         networks: ctx.step_settings.networks.clone(),
         secrets: ctx.step_settings.secrets.clone(),
+        inspectors,
         wake: Arc::new(move || wakeups.add(object.clone())),
     }
+}
+
+/// Returns the time after which an inspector exits if the operator fails to stop it. A longer run starts another one.
+fn inspector_lifetime(plan: &Plan) -> Duration {
+    let expected = plan.duration.map(|it| it.as_std().saturating_mul(2).saturating_add(Duration::from_hours(1)));
+    plan.active_deadline.map(soak_api::Duration::as_std).or(expected).unwrap_or(DEFAULT_LIFETIME).min(MAX_LIFETIME)
 }
 
 /// Returns the alerts that fired during a section.
@@ -130,7 +154,14 @@ pub fn section_samples(
             series.merge_range(&observation.series, from, until);
             pods.merge_range(&observation.pods, from, until);
         }
-        (series, pods, observations.get(&monitor.name).map(|it| it.lines.until(until)).unwrap_or_default())
+        let observation = observations.get(&monitor.name);
+        let collections = observation.iter().flat_map(|it| &it.inspections.collections);
+        let details = MonitorRecord {
+            lines: observation.map(|it| it.lines.until(until)).unwrap_or_default(),
+            collections: collections.filter(|it| it.at.timestamp_millis() <= until).cloned().collect(),
+            ..MonitorRecord::default()
+        };
+        (series, pods, details)
     })
 }
 
@@ -142,17 +173,24 @@ pub fn run_samples(
 ) -> Vec<MonitorRecord> {
     monitor_records(plan, status, |monitor| {
         let (series, pods) = monitor::samples(monitor, status, observations);
-        (series, pods, observations.get(&monitor.name).map(|it| it.lines.first.clone()).unwrap_or_default())
+        let observation = observations.get(&monitor.name);
+        let details = MonitorRecord {
+            lines: observation.map(|it| it.lines.first.clone()).unwrap_or_default(),
+            inspections: soak_engine::inspections(monitor, status, observation).iter().map(Into::into).collect(),
+            ..MonitorRecord::default()
+        };
+        (series, pods, details)
     })
 }
 
+/// Returns the record of each monitor. `samples` returns its series, those of its pods, and the fields that only some kinds have.
 fn monitor_records(
     plan: &Plan,
     status: &RunState,
-    samples: impl Fn(&MonitorPlan) -> (Series, PodSeries, Vec<MatchedLine>),
+    samples: impl Fn(&MonitorPlan) -> (Series, PodSeries, MonitorRecord),
 ) -> Vec<MonitorRecord> {
     let record = |monitor: &MonitorPlan| {
-        let (series, pods, lines) = samples(monitor);
+        let (series, pods, details) = samples(monitor);
         let mut pods: Vec<_> = pods.pods().iter().map(|pod| pod.map(|series| SeriesRecord::from(series))).collect();
         let subjects = pods.iter_mut().filter_map(|it| Some((it.pod.clone(), it.series.remove(VALUE)?))).collect();
         pods.retain(|pod| !pod.series.is_empty());
@@ -165,7 +203,7 @@ fn monitor_records(
             buckets: SeriesRecord::from(&series).buckets,
             pods,
             series: subjects,
-            lines,
+            ..details
         }
     };
     plan.monitors.iter().map(record).collect()

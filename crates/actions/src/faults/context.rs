@@ -95,6 +95,34 @@ impl Default for InjectionLimits {
 }
 
 impl InjectionLimits {
+    /// Checks that injections can affect a namespace of a cluster. An empty name stands for cluster-scoped objects.
+    pub(crate) async fn check_allowed(&self, cluster: &Cluster, namespace: &str) -> Result<(), InjectionError> {
+        if namespace.is_empty() {
+            if self.allow_cluster_scoped {
+                return Ok(());
+            }
+            return Err(InjectionError::permanent(
+                Reason::DeniedByPolicy,
+                "injections can't affect cluster-scoped objects; the administrator can allow this with --injection-allow-cluster-scoped",
+            ));
+        }
+        if self.protected_namespaces.contains(namespace) {
+            return Err(InjectionError::permanent(
+                Reason::DeniedByPolicy,
+                format!("namespace {namespace} is protected"),
+            ));
+        }
+        let Some((key, value)) = &self.namespace_label else { return Ok(()) };
+        let labels = cluster.find_namespace(namespace).await?.and_then(|it| it.labels).unwrap_or_default();
+        if labels.get(key) == Some(value) {
+            return Ok(());
+        }
+        Err(InjectionError::permanent(
+            Reason::DeniedByPolicy,
+            format!("namespace {namespace} does not allow injections; it must exist and have the label {key}={value}"),
+        ))
+    }
+
     /// Checks the number of selected objects against the limits.
     pub(crate) fn check_share(&self, selected: usize, candidates: usize) -> Result<(), InjectionError> {
         if selected > self.max_targets.min(MAX_TARGETS) {
@@ -241,30 +269,6 @@ impl FaultContext<'_> {
 
     /// Checks that injections can affect a namespace. An empty name stands for cluster-scoped objects.
     pub(crate) async fn check_allowed(&self, namespace: &str) -> Result<(), InjectionError> {
-        let limits = &self.settings.limits;
-        if namespace.is_empty() {
-            if limits.allow_cluster_scoped {
-                return Ok(());
-            }
-            return Err(InjectionError::permanent(
-                Reason::DeniedByPolicy,
-                "injections can't affect cluster-scoped objects; the administrator can allow this with --injection-allow-cluster-scoped",
-            ));
-        }
-        if limits.protected_namespaces.contains(namespace) {
-            return Err(InjectionError::permanent(
-                Reason::DeniedByPolicy,
-                format!("namespace {namespace} is protected"),
-            ));
-        }
-        let Some((key, value)) = &limits.namespace_label else { return Ok(()) };
-        let labels = self.cluster.find_namespace(namespace).await?.and_then(|it| it.labels).unwrap_or_default();
-        if labels.get(key) == Some(value) {
-            return Ok(());
-        }
-        Err(InjectionError::permanent(
-            Reason::DeniedByPolicy,
-            format!("namespace {namespace} does not allow injections; it must exist and have the label {key}={value}"),
-        ))
+        self.settings.limits.check_allowed(self.cluster, namespace).await
     }
 }

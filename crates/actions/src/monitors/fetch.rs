@@ -12,14 +12,19 @@ use kube::{Api, ResourceExt, api::DynamicObject, core::SelectorExt};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use super::{MonitorCluster, MonitorContext, logs::LogWatch, pods, promql, usage};
+use super::{
+    MonitorCluster, MonitorContext,
+    inspectors::{Inspectors, Place},
+    logs::LogWatch,
+    pods, promql, usage,
+};
 use crate::{connection::Access, steps::objects::manifest::restore_strings};
 use soak_api::{
     names::label,
     records::MatchedLine,
     spec::{
         connection::Connection,
-        monitor::{HttpMonitor, PodHealthMonitor, PodLogsMonitor, PodUsageMonitor, PromqlMonitor},
+        monitor::{HttpMonitor, PodHealthMonitor, PodLeaksMonitor, PodLogsMonitor, PodUsageMonitor, PromqlMonitor},
         selector::{self, Selector},
     },
 };
@@ -35,7 +40,7 @@ use soak_net::{
     request::{RequestFailure, ServiceRequest, send},
 };
 use soak_plan::{
-    monitor::{MAX_SUBJECTS, MonitorPlan, Source, Subject},
+    monitor::{Inspections, MAX_SUBJECTS, MonitorPlan, Source, Subject},
     protocol::observations::CATCH_UP_TIME,
 };
 
@@ -58,6 +63,7 @@ pub(super) struct Fetcher {
     /// Time until which the monitor was evaluated before this process started it.
     observed_until: DateTime<Utc>,
     logs: Option<LogWatch>,
+    inspectors: Option<Inspectors>,
     /// Name of the monitor.
     name: String,
     /// Time at which the monitor last reported the warnings of a server.
@@ -66,7 +72,7 @@ pub(super) struct Fetcher {
 
 impl Fetcher {
     pub(super) fn new(plan: &MonitorPlan, ctx: &MonitorContext, cluster: watch::Receiver<MonitorCluster>) -> Self {
-        let is_usage = matches!(plan.source, Source::PodUsage(_));
+        let is_usage = plan.source.has_resources();
         let observed_until = ctx.observed_until.get(&plan.name).map_or(ctx.started_at, |at| *at);
         Self {
             recent: pods::RecentPeriod::new(ctx.started_at, observed_until, plan.sample_interval().as_chrono()),
@@ -78,6 +84,7 @@ impl Fetcher {
             retry_at: None,
             observed_until,
             logs: None,
+            inspectors: plan.finds_leaks().then(|| Inspectors::new(ctx, &plan.name, plan.interval.as_std())),
             name: plan.name.clone(),
             warned_at: None,
         }
@@ -141,6 +148,7 @@ impl Fetcher {
                 }))
             }
             Source::PodUsage(it) => self.fetch_usage(&it).await,
+            Source::PodLeaks(it) => self.inspect(&it).await,
             Source::PodLogs(it) => self.fetch_matches(&it).await,
             Source::Promql(it) => self.query_prometheus(&it).await.map(Some),
             Source::Http(it) => self.send_request(&it).await,
@@ -211,6 +219,31 @@ impl Fetcher {
         };
         let subjects = pods.iter().map(|pod| usage::subject(pod, found.get(uid(&**pod)))).collect();
         Ok(Some(with_cluster(&cluster_name, subjects)))
+    }
+
+    async fn inspect(&mut self, it: &PodLeaksMonitor) -> Result<Option<Vec<Subject>>, String> {
+        let Some((cluster_name, pods)) = self.list_objects("v1", "Pod", it.namespace.as_deref()).await? else {
+            return Ok(None);
+        };
+        let MonitorCluster { name, connection } = self.cluster.borrow().clone();
+        let namespace = self.namespace(it.namespace.as_deref()).to_owned();
+        let Some((cluster, inspectors)) = connection?.filter(|_| name == cluster_name).zip(self.inspectors.as_mut())
+        else {
+            return Ok(None);
+        };
+        let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
+        let place = Place {
+            cluster: &cluster,
+            cluster_name: &name,
+            namespace: &namespace,
+            api: Api::namespaced(client, &namespace),
+        };
+        Ok(Some(with_cluster(&name, inspectors.update(it, &place, pods).await?)))
+    }
+
+    /// Returns the results of the inspectors of a `podLeaks` monitor.
+    pub(super) fn take_inspections(&mut self) -> Inspections {
+        self.inspectors.as_mut().map(Inspectors::take_results).unwrap_or_default()
     }
 
     async fn fetch_matches(&mut self, it: &PodLogsMonitor) -> Result<Option<Vec<Subject>>, String> {
@@ -345,6 +378,7 @@ pub(super) fn render(source: &Source, scope: &Scope) -> Result<Source, String> {
         Source::Resource(_) => Source::Resource(serde_json::from_value(fields).map_err(read)?),
         Source::PodHealth(_) => Source::PodHealth(serde_json::from_value(fields).map_err(read)?),
         Source::PodUsage(_) => Source::PodUsage(serde_json::from_value(fields).map_err(read)?),
+        Source::PodLeaks(_) => Source::PodLeaks(serde_json::from_value(fields).map_err(read)?),
         Source::PodLogs(_) => Source::PodLogs(serde_json::from_value(fields).map_err(read)?),
         Source::Promql(_) => Source::Promql(serde_json::from_value(fields).map_err(read)?),
         Source::Http(_) => Source::Http(serde_json::from_value(fields).map_err(read)?),

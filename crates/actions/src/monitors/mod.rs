@@ -4,15 +4,24 @@
 //! Monitors act as the run's service account. If an evaluation fails, times out or panics, the monitor reports an error, which is an
 //! alert. The run continues.
 //!
-//! This folder may use `soak-net` and the plans of monitors. It changes nothing in a cluster.
+//! This folder may use `soak-net` and the plans of monitors. It changes nothing in a cluster, except that it adds inspectors to pods.
 
 mod fetch;
+mod inspectors;
 mod logs;
 pub(crate) mod pods;
 mod promql;
 mod usage;
 
-use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    panic::AssertUnwindSafe,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use chrono::{DateTime, SubsecRound, Utc};
 use futures::FutureExt;
@@ -38,6 +47,7 @@ use soak_net::{
 use soak_plan::monitor::{MonitorError, MonitorObservation, MonitorPlan, Subject, SubjectEvaluation};
 
 pub(crate) use fetch::empty_response;
+pub use inspectors::{InspectorNames, InspectorSettings, Redact, stop_inspectors};
 
 /// Minimum time between evaluations that are caused by changes of a watched object.
 const CHANGE_DELAY: Duration = Duration::from_millis(500);
@@ -61,6 +71,8 @@ pub struct MonitorContext {
     pub networks: Networks,
     /// Source of the credentials and certificates of requests.
     pub secrets: crate::connection::Secrets,
+    /// Settings of `podLeaks` monitors.
+    pub inspectors: InspectorSettings,
     /// Function that wakes the run when an alert may have changed.
     pub wake: Arc<dyn Fn() + Send + Sync>,
     /// Function that shows the warning of a server to the user.
@@ -96,6 +108,7 @@ pub struct Monitors {
     requests: BTreeMap<String, watch::Sender<DateTime<Utc>>>,
     tasks: Vec<JoinHandle<()>>,
     memory: CacheMemory,
+    is_ending: Arc<AtomicBool>,
 }
 
 impl Monitors {
@@ -106,6 +119,7 @@ impl Monitors {
         cluster_of: impl Fn(&MonitorPlan) -> MonitorCluster,
     ) -> Self {
         let mut this = Self::default();
+        this.is_ending = ctx.inspectors.is_ending.clone();
         for plan in plans {
             let observation: Arc<Mutex<Option<MonitorObservation>>> = Arc::default();
             this.observations.insert(plan.name.clone(), observation.clone());
@@ -128,6 +142,11 @@ impl Monitors {
     pub fn with_memory(mut self, memory: CacheMemory) -> Self {
         self.memory = memory;
         self
+    }
+
+    /// Starts no further inspectors, because the run is ending.
+    pub fn prepare_end(&self) {
+        self.is_ending.store(true, Ordering::Relaxed);
     }
 
     /// Returns whether the monitors were started.
@@ -167,10 +186,17 @@ impl Monitors {
         }
     }
 
-    /// Returns the name of each monitor that has samples, with the lowest and the highest one of its last evaluation.
+    /// Returns the name of each monitor that has samples, with the lowest and the highest one of its last evaluation. The resources of a
+    /// `podLeaks` monitor follow as `NAME.RESOURCE`.
     pub fn latest_samples(&self) -> Vec<(String, f64, f64)> {
-        let latest = self.observations.iter().filter_map(|(name, it)| Some((name, it.lock().as_ref()?.latest?)));
-        latest.map(|(name, (min, max))| (name.clone(), min, max)).collect()
+        let mut all = Vec::new();
+        for (name, observation) in &self.observations {
+            let Some(observation) = &*observation.lock() else { continue };
+            all.extend(observation.latest.map(|(min, max)| (name.clone(), min, max)));
+            let resources = observation.inspections.values.iter();
+            all.extend(resources.map(|(quantity, range)| (format!("{name}.{quantity}"), range.min, range.max)));
+        }
+        all
     }
 
     /// Returns the latest observations by monitor. Discards the samples that are already stored according to `statuses`.
@@ -256,6 +282,7 @@ async fn run_monitor(
             observation.read_at = is_current.then_some(started_at).or(observation.read_at);
             observation.has_outage = has_outage;
             observation.lines.add(now, &lines);
+            observation.inspections.update(fetcher.take_inspections());
             // Each matching line counts in exactly one sample.
             let has_changed = observation.update(now, evaluation, sampled || !lines.is_empty());
             // If a request has timed out, the evaluation is `Ok`, but its subject has an error.
@@ -333,6 +360,7 @@ mod tests {
             scope: Scope::new(),
             networks: Networks::allow_all(),
             secrets: crate::connection::Secrets::default(),
+            inspectors: InspectorSettings::default(),
             wake: Arc::new(|| {}),
         };
         let (_sender, cluster) = watch::channel(MonitorCluster { name: String::new(), connection: Ok(None) });

@@ -36,7 +36,7 @@ fn leaks_of_any_shape_fail() {
         ("doubles every 2 h", |hour| 200.0 * (hour / 2.0).exp2()),
         ("after a warm-up", |hour| 100.0 + 100.0 * hour.min(1.0) + 10.0 * hour),
         ("slows down", |hour| 100.0 + (60.0 * hour).powf(0.8)),
-        ("large late step", |hour| if hour < 6.5 { 200.0 } else { 600.0 }),
+        ("large step at the end", |hour| if hour < 7.2 { 200.0 } else { 600.0 }),
     ];
     for ((name, level), max) in leaks.into_iter().flat_map(|leak| [(leak, 0.0), (leak, 5.0)]) {
         nights(level, at_most(max)).for_each(|it| assert_eq!(it.verdict, Failed, "{name}, {max}: {it:?}"));
@@ -71,7 +71,7 @@ fn leak_of_last_ten_samples_never_succeeds() {
 fn with_restarts(seed: u64, period: f64, level: fn(f64) -> f64) -> Option<WorstGrowth> {
     let samples = pod(0..480, seed, 0.01, |hour| level(hour % period));
     let restarts = pod(0..480, seed, 0.0, |hour| (hour / period).floor());
-    worst_growth(&[Subject { samples: &samples, restarts: Some(&restarts) }], at_most(5.0))
+    worst_growth(&[Subject { samples: &samples, restarts: Some(&restarts), memory: None }], at_most(5.0))
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn young_pods_can_warm_up_but_not_leak() {
             pod(60 * hour..(60 * hour + 60).min(440), seed + hour.unsigned_abs(), 0.01, |at| level(at % 1.0))
         };
         let pods: Vec<Series> = (0..8).map(life).collect();
-        let subjects: Vec<_> = pods.iter().map(|samples| Subject { samples, restarts: None }).collect();
+        let subjects: Vec<_> = pods.iter().map(|samples| Subject { samples, restarts: None, memory: None }).collect();
         worst_growth(&subjects, at_most(5.0)).unwrap()
     };
     for seed in (0..160).step_by(8) {

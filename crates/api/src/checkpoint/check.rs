@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, RunPhase, RunState, SampledTime};
+use super::{LeakEvidence, Outcome, RunPhase, RunState, SampledTime};
 use crate::spec::criteria::{Percentile, Statistic};
 use soak_analysis::window::{Batch, Windows};
 
@@ -77,6 +77,8 @@ pub struct Evidence {
     /// Whether the check has succeeded only because of an accepted regression.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub accepted: bool,
+    /// Result of the search for leaks. Only set for the check of a `podLeaks` monitor.
+    pub leak: Option<Box<LeakEvidence>>,
 }
 
 impl Evidence {

@@ -5,7 +5,7 @@ use std::io::{BufWriter, Read};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 
-use super::{LoadStatus, RunState};
+use super::{Inspection, LoadStatus, RunState};
 
 /// Highest version of a checkpoint that this release can read.
 pub const LATEST_VERSION: u32 = 2;
@@ -35,11 +35,12 @@ fn version(status: &RunState) -> u32 {
     let has_new_checks = status.checks.as_ref().is_some_and(|checks| {
         !checks.timed_samples.is_empty() || checks.results.iter().any(|result| result.evidence.of.is_some())
     });
-    if has_loads || repeats_fault || has_setup_outputs || has_new_checks { 2 } else { 1 }
+    let has_inspections = status.monitors().iter().any(|monitor| !monitor.inspections.is_empty());
+    if has_loads || repeats_fault || has_setup_outputs || has_new_checks || has_inspections { 2 } else { 1 }
 }
 
 /// Returns the checkpoint of a state. If it is too long, provisional samples, messages of earlier attempts, and details of
-/// pods and of loads are omitted.
+/// pods, loads and inspections are omitted.
 pub(crate) fn write(status: &RunState) -> serde_json::Result<String> {
     let text = encode(status)?;
     if text.len() <= MAX_BYTES {
@@ -65,6 +66,8 @@ pub(crate) fn write(status: &RunState) -> serde_json::Result<String> {
         return Ok(text);
     }
     short.loads.iter_mut().for_each(LoadStatus::drop_details);
+    let monitors = short.alerts.iter_mut().flat_map(|alerts| &mut alerts.monitors);
+    monitors.flat_map(|monitor| &mut monitor.inspections).for_each(Inspection::drop_details);
     for samples in short.checks.iter_mut().flat_map(|checks| checks.timed_samples.values_mut()) {
         samples.total.drop_details();
         samples.block.drop_details();

@@ -24,6 +24,7 @@ mod cause;
 mod check;
 mod cluster;
 pub(crate) mod encoding;
+mod inspection;
 mod load;
 mod monitor;
 mod notification;
@@ -37,6 +38,7 @@ pub use check::{
 };
 pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
 pub use encoding::{CheckpointError, LATEST_VERSION};
+pub use inspection::{Frame, Gap, Inspection, LeakEvidence, Profile, Quantity, Runtime, Site, Track};
 pub use load::{
     Activation, FaultWindow, LoadAttempt, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, SampledTime, Slot, Worker,
 };

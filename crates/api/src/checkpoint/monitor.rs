@@ -68,7 +68,7 @@ pub struct PodUsage<S> {
     pub created_at: Option<DateTime<Utc>>,
     /// Memory limit in bytes. Unset if the pod has none, or if it has several containers without a common limit.
     pub memory_limit: Option<u64>,
-    /// Samples of `cpu` in cores, `memory` and `disk` in bytes, and `restarts`.
+    /// Samples of `cpu` in cores, `memory` and `disk` in bytes, and `restarts`. A `podLeaks` monitor has its own resources.
     pub series: BTreeMap<String, S>,
 }
 
@@ -88,7 +88,7 @@ impl<S> PodUsage<S> {
 
 /// State of a monitor.
 #[serde_with::skip_serializing_none]
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MonitorStatus {
     /// Name of the monitor.
@@ -117,11 +117,15 @@ pub struct MonitorStatus {
     /// Samples of each pod of a `podUsage` monitor, or of each subject of another monitor, encoded like `series`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pods: Vec<PodUsage<String>>,
+    /// Inspections of a `podLeaks` monitor that can decide its check: the worst one and the longest one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub inspections: Vec<super::Inspection>,
 }
 
 /// State of all monitors.
 #[serde_with::skip_serializing_none]
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Alerts {
     /// Number of alerts that are firing, and of all that have fired, such as `1 firing, 4 in total`.

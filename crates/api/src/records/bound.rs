@@ -213,6 +213,8 @@ fn forget_samples(monitor: &mut MonitorRecord) {
     monitor.buckets.clear();
     monitor.pods.clear();
     monitor.series.clear();
+    monitor.inspections.truncate(1);
+    monitor.collections.clear();
 }
 
 fn forget_objects(snapshot: &mut Snapshot) {

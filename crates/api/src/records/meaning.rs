@@ -7,6 +7,9 @@ use crate::{
     spec::criteria::Statistic,
 };
 
+/// Note on the memory that `podUsage` monitors measure.
+pub const WORKING_SET: &str = "this working set includes cached files, which a podLeaks monitor leaves out";
+
 impl Reason {
     /// Returns whether a run that fails for this reason has found that the system under test misses its criteria.
     pub const fn judges_system(&self) -> bool {
@@ -53,8 +56,9 @@ impl RunState {
 /// Returns the usual parts of a soak that a run lacks, such as `no fault`.
 pub fn find_untested(loads: &[&LoadRecord], has_fault: bool, checks: &[CheckResult]) -> Vec<String> {
     let has_leak_check = checks.iter().map(|check| &check.evidence).any(|evidence| {
-        evidence.statistic == Some(Statistic::GrowthPerHour)
-            && ["monitors.", "steps."].iter().any(|prefix| evidence.metric.starts_with(prefix))
+        evidence.leak.is_some()
+            || evidence.statistic == Some(Statistic::GrowthPerHour)
+                && ["monitors.", "steps."].iter().any(|prefix| evidence.metric.starts_with(prefix))
     });
     let missing = [(loads.is_empty(), "no load"), (!has_fault, "no fault"), (!has_leak_check, "no leak check")];
     let unjudged =

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::MatchedLine;
+use super::{Collection, InspectionRecord, MatchedLine};
 use crate::{
     checkpoint::{Alert, AlertState, PodUsage},
     spec::monitor::{AlertPolicy, Severity},
@@ -131,7 +131,7 @@ impl From<&Series> for SeriesRecord {
 pub struct MonitorRecord {
     /// Name of the monitor.
     pub name: String,
-    /// Source of the samples: `resource`, `podHealth`, `podUsage`, `podLogs`, `promql` or `http`.
+    /// Source of the samples: `resource`, `podHealth`, `podUsage`, `podLeaks`, `podLogs`, `promql` or `http`.
     pub kind: String,
     /// Number of samples.
     pub samples: u64,
@@ -142,7 +142,7 @@ pub struct MonitorRecord {
     /// Time intervals with samples, oldest first. Each one is a list of its start in milliseconds since 1970, the number of samples, the
     /// minimum, the mean and the maximum.
     pub buckets: Vec<BucketRecord>,
-    /// Samples of each pod of a `podUsage` monitor.
+    /// Samples of each pod of a `podUsage` or `podLeaks` monitor.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pods: Vec<PodUsage<SeriesRecord>>,
     /// Samples of single time series or objects, by their names. Set for `promql` monitors and for monitors whose growth is checked.
@@ -151,4 +151,10 @@ pub struct MonitorRecord {
     /// First five lines that matched a pattern of a `podLogs` monitor.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<MatchedLine>,
+    /// Up to three containers of a `podLeaks` monitor, worst first. Only in the summary.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inspections: Vec<InspectionRecord>,
+    /// Up to 256 garbage collections that a `podLeaks` monitor has forced. Only in the records of sections.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub collections: Vec<Collection>,
 }

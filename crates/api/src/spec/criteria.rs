@@ -61,7 +61,7 @@ pub struct Check {
     pub name: String,
     /// Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`, or
     /// `steps.NAME/*.outputs.OUTPUT` for those of all steps of a parallel group or of `forEach` together. Samples
-    /// of a monitor: `monitors.NAME`, and for `podUsage` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`. Outcomes of requests:
+    /// of a monitor: `monitors.NAME`, and for `podUsage` and `podLeaks` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`. Outcomes of requests:
     /// `loads.NAME` or `loads.NAME.requests.REQUEST`, and with `.latency` their latencies. With `.rate` or `.failureRate`, one value per cycle.
     #[schemars(length(min = 1, max = 200))]
     pub metric: String,

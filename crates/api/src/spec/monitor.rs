@@ -18,8 +18,10 @@ use crate::{
 pub const MAX_MONITORS: u32 = 16;
 /// Maximum number of alert rules per monitor.
 pub const MAX_RULES: u32 = 8;
-/// Maximum number of `podUsage` monitors per run.
+/// Maximum number of `podUsage` and `podLeaks` monitors per run.
 pub const MAX_USAGE_MONITORS: usize = 4;
+/// Maximum number of gauges of a `podLeaks` monitor.
+pub const MAX_GAUGES: usize = 4;
 
 /// Severity of an alert.
 #[derive(
@@ -79,7 +81,7 @@ pub struct AlertRule {
     #[schemars(length(min = 1, max = 40), regex(pattern = "^[A-Za-z]([-A-Za-z0-9]*[A-Za-z0-9])?$"))]
     pub name: String,
     /// CEL condition under which the alert fires. It can read the sample as `value`, and the data of the monitor as `object` (`resource`),
-    /// `pod` (`podHealth`), `usage` (`podUsage`), `log` (`podLogs`), `labels` (`promql`) or `response` (`http`).
+    /// `pod` (`podHealth`), `usage` (`podUsage`), `resources` (`podLeaks`), `log` (`podLogs`), `labels` (`promql`) or `response` (`http`).
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub when: String,
     /// Time for which `when` must be true before the alert fires. Defaults to 0s.
@@ -150,6 +152,51 @@ pub struct PodUsageMonitor {
     #[serde(default, skip_serializing_if = "selector::is_empty")]
     #[schemars(schema_with = "selector::schema")]
     pub selector: LabelSelector,
+}
+
+/// Monitor that finds leaks in pods, and names their sites.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PodLeaksMonitor {
+    /// Namespace of the pods. Defaults to the namespace of the run.
+    #[schemars(length(max = 1024))]
+    pub namespace: Option<String>,
+    /// Label selector for the pods, of which up to 12 are inspected. Defaults to all pods that no run has created.
+    #[serde(default, skip_serializing_if = "selector::is_empty")]
+    #[schemars(schema_with = "selector::schema")]
+    pub selector: LabelSelector,
+    /// Name of the container that is inspected. Defaults to the one that `kubectl exec` would choose, but no proxy of a service mesh.
+    #[schemars(length(max = 1024))]
+    pub container: Option<String>,
+    /// Whether to force garbage collections, which pause the program. The heap of a JVM or of Node.js can't be measured without them.
+    /// Requires the label that allows injections in the namespace. Defaults to true.
+    pub force_collections: Option<bool>,
+    /// Port that serves `/debug/pprof` with HTTP. Defaults to any port of a Go program that does.
+    #[schemars(range(min = 1))]
+    pub pprof_port: Option<u16>,
+    /// Prometheus metrics of the program that must not keep growing either.
+    pub gauges: Option<Gauges>,
+    /// Growth that is expected, such as that of a cache. Each item is a resource, such as `memory`, or a part of the name of a function,
+    /// a class, a file or a peer.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 160)))]
+    pub ignore: Vec<String>,
+}
+
+/// Prometheus metrics that a pod serves with HTTP.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+pub struct Gauges {
+    /// Port of the pod.
+    #[schemars(range(min = 1))]
+    pub port: u16,
+    /// Path of the metrics. Defaults to `/metrics`.
+    #[schemars(length(max = 256))]
+    pub path: Option<String>,
+    /// Names of up to 4 gauges. The time series of each one are added up.
+    #[schemars(length(min = 1, max = MAX_GAUGES), inner(length(min = 1, max = 100)))]
+    pub names: Vec<String>,
 }
 
 /// Monitor for lines in the logs of pods. Its default alert is `LogMatched`.
@@ -264,21 +311,21 @@ impl HttpMonitor {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
-    "[has(self.resource), has(self.podHealth), has(self.podUsage), has(self.podLogs), has(self.promql), has(self.http)].exists_one(it, it)",
-    "exactly one of resource, podHealth, podUsage, podLogs, promql and http is required"
+    "[has(self.resource), has(self.podHealth), has(self.podUsage), has(self.podLeaks), has(self.podLogs), has(self.promql), has(self.http)].exists_one(it, it)",
+    "exactly one of resource, podHealth, podUsage, podLeaks, podLogs, promql and http is required"
 ))]
 #[x_kube(validation = (
-    "!has(self.cluster) || has(self.resource) || has(self.podHealth) || has(self.podUsage) || has(self.podLogs) || has(self.http) && has(self.http.service)",
-    "cluster requires resource, podHealth, podUsage, podLogs or http.service"
+    "!has(self.cluster) || has(self.resource) || has(self.podHealth) || has(self.podUsage) || has(self.podLeaks) || has(self.podLogs) || has(self.http) && has(self.http.service)",
+    "cluster requires resource, podHealth, podUsage, podLeaks, podLogs or http.service"
 ))]
 pub struct Monitor {
     /// Name of the monitor.
     #[schemars(length(min = 1, max = 40), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
-    /// Role or cluster that is monitored. Only for `resource`, `podHealth`, `podUsage`, `podLogs` and `http.service`. Defaults to the operator's cluster.
+    /// Role or cluster that is monitored. Only for `resource`, `podHealth`, `podUsage`, `podLeaks`, `podLogs` and `http.service`. Defaults to the operator's cluster.
     #[schemars(length(max = 40))]
     pub cluster: Option<String>,
-    /// Interval between two samples, at least 1s. Defaults to 15s.
+    /// Interval between two samples, at least 1s. Defaults to 15s, and to 5s for `podLeaks`.
     #[x_kube(validation = ("duration(self.replace('d', 'h')) >= duration('1s')", "must be at least 1s"))]
     pub interval: Option<Duration>,
     /// Objects to monitor. Conditions read each object as `object`, which is null if an object with a `name` doesn't exist.
@@ -288,6 +335,9 @@ pub struct Monitor {
     pub pod_health: Option<PodHealthMonitor>,
     /// Pods whose CPU, memory and disk usage is monitored, without Prometheus.
     pub pod_usage: Option<PodUsageMonitor>,
+    /// Pods in which an ephemeral container measures memory, heap, goroutines, threads, descriptors, sockets and processes. The check
+    /// `NAME/leaks` fails the run if one of them keeps growing, and names the function, class or file.
+    pub pod_leaks: Option<PodLeaksMonitor>,
     /// Pods whose logs are searched for patterns. The records keep the first matching lines. If `alerts` is unset, the alert `LogMatched`
     /// fires at each match.
     pub pod_logs: Option<PodLogsMonitor>,
@@ -297,7 +347,7 @@ pub struct Monitor {
     /// status is 400 or higher.
     pub http: Option<HttpMonitor>,
     /// CEL expression for the sample, which must be a number or a boolean. The default depends on the source: 1 for each object, the number
-    /// of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`), its new matching lines (`podLogs`), the value of a time series, or the response time in
+    /// of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`, `podLeaks`), its new matching lines (`podLogs`), the value of a time series, or the response time in
     /// milliseconds.
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub value: Option<String>,

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use serde_json::{Value, json};
 
 use super::monitor_status;
-use crate::Context;
+use crate::{Context, verdict::checks::leaks};
 use soak_analysis::{Bucket, Series};
 use soak_api::{
     Reason, RunState,
@@ -19,6 +19,8 @@ use soak_plan::{
 
 /// Number of buckets for the samples of a monitor in the status.
 pub const STATUS_BUCKETS: usize = 24;
+/// Number of inspections of a monitor in the status.
+const STATUS_INSPECTIONS: usize = 2;
 
 /// Returns the variable `monitors` of `when` and `assert`, with a summary of the samples since the start of the run.
 pub(crate) fn variable(plan: &Plan, status: &RunState, observations: &Observations) -> Value {
@@ -86,6 +88,7 @@ pub(crate) fn store_samples(plan: &Plan, until: DateTime<Utc>, status: &mut RunS
         stored.series = if series.is_empty() { String::new() } else { series.to_text() };
         stored.has_samples |= !observation.new_series.is_empty() || !observation.new_pods.pods().is_empty();
         stored.pods = pods.to_text();
+        stored.inspections = leaks::select(monitor, &stored.inspections, Some(observation), STATUS_INSPECTIONS);
         stored.series_end = stored.series_end.max(Some(until));
     }
 }

@@ -228,6 +228,7 @@ fn is_settled_by_cycles(plan: &Plan, status: &RunState) -> bool {
     // Each further cycle can fail a check, meet a coverage condition, inject a missing fault, lose a worker, or reduce the share of the run during
     // which a monitor was failing.
     let is_open = !plan.criteria.checks.is_empty()
+        || plan.finds_leaks()
         || !plan.loads.is_empty()
         || faults::find_untested(plan, status).iter().any(|fault| fault.is_required)
         || monitor::longest_gap(plan, status).is_some_and(|gap| gap.is_long)

@@ -111,13 +111,17 @@ pub(super) async fn write_report(
     Box::pin(super::artifacts::copy(cluster, &mut report, output)).await;
     let files = report::render_files(&report, records, baseline)?;
     write_files(output, files)?;
+    write_files(
+        output,
+        report::profile_files(records).map_err(|source| CliError::Write { path: output.into(), source })?,
+    )?;
     report::format::missing_faults(&report).for_each(|warning| warn(format_args!("{warning}")));
     print_cause(&report);
     Ok(report::has_succeeded(&report))
 }
 
 /// Writes files into a directory, and prints their paths.
-pub(super) fn write_files(output: &Path, files: Vec<(&str, String)>) -> Result<(), CliError> {
+pub(super) fn write_files(output: &Path, files: Vec<(impl AsRef<Path>, impl AsRef<[u8]>)>) -> Result<(), CliError> {
     let failed = |path: PathBuf| move |source| CliError::Write { path, source };
     fs::create_dir_all(output).map_err(failed(output.to_owned()))?;
     for (name, content) in files {

@@ -8,7 +8,7 @@ use soak_analysis::load::cause;
 use soak_api::{
     Reason,
     checkpoint::{Cause, CheckResult, Evidence, Outcome, RunPhase, SectionKind},
-    records::{CycleRecord, LoadRecord, MatchedLine, MonitorRecord},
+    records::{CycleRecord, LoadRecord, MatchedLine, MonitorRecord, WORKING_SET},
     spec::criteria::Statistic,
     text,
 };
@@ -80,8 +80,17 @@ pub(super) fn first_sentence(report: &Report, run: &RunRecords) -> String {
             .into_iter()
             .next()
             .map_or_else(|| sentence(&verdict.message), |problem| problem.sentence),
+        RunPhase::Inconclusive if let Some(check) = only_open_leak(report) => sentence(&check.status.message),
         _ => sentence(&verdict.message),
     }
+}
+
+/// Returns the check of a `podLeaks` monitor if it couldn't decide, while all cycles and other checks have succeeded.
+fn only_open_leak(report: &Report) -> Option<&CheckResult> {
+    let mut open = report.checks.iter().filter(|check| check.status.outcome != Outcome::Succeeded);
+    let are_cycles_good = report.cycles.succeeded == report.cycles.completed;
+    open.next()
+        .filter(|check| check.evidence.leak.is_some() && are_cycles_good && open.all(|it| it.evidence.leak.is_some()))
 }
 
 /// Returns a text on one line, with a capital letter and a period.
@@ -120,7 +129,7 @@ fn describe_success(report: &Report) -> String {
 fn is_leak(evidence: &Evidence) -> bool {
     evidence.statistic == Some(Statistic::GrowthPerHour)
         && evidence.metric.starts_with("monitors.")
-        && exceeded(evidence).is_some()
+        && (evidence.leak.is_some() || exceeded(evidence).is_some())
 }
 
 /// Returns the value and the maximum of a check whose value is too high.
@@ -143,10 +152,13 @@ pub(super) fn monitor_of<'a>(run: &'a RunRecords, metric: &'a str) -> Option<(&'
 }
 
 fn describe_check(report: &Report, run: &RunRecords, CheckResult { status, evidence }: &CheckResult) -> String {
+    if evidence.leak.is_some() {
+        return status.message.clone();
+    }
     let described = exceeded(evidence).filter(|_| !evidence.is_partial()).and_then(|(value, max)| {
         match (evidence.statistic?, load_of(report, &evidence.metric)) {
             (Statistic::FailureRate, Some((load, ""))) => Some(describe_errors(load, value, max)),
-            (Statistic::GrowthPerHour, None) => describe_leak(report, evidence, value, max),
+            (Statistic::GrowthPerHour, None) => describe_leak(report, run, evidence, value, max),
             _ => {
                 let (monitor, _) = monitor_of(run, &evidence.metric)?;
                 Some(format!(
@@ -188,7 +200,7 @@ fn describe_errors(load: &LoadRecord, share: f64, max: f64) -> String {
     )
 }
 
-fn describe_leak(report: &Report, evidence: &Evidence, per_hour: f64, max: f64) -> Option<String> {
+fn describe_leak(report: &Report, run: &RunRecords, evidence: &Evidence, per_hour: f64, max: f64) -> Option<String> {
     let (subject, metric) = (evidence.subject.as_ref()?, &evidence.metric);
     let [growth, max] = [per_hour, max].map(|value| format::value(value, &evidence.unit));
     let growth = format!("grows by {growth} per hour (allowed: {max})");
@@ -200,8 +212,11 @@ fn describe_leak(report: &Report, evidence: &Evidence, per_hour: f64, max: f64) 
     let end = usage.limit.map(|limit| {
         format!(", and at this rate {}", format::time_to_limit(limit, (limit - usage.last).max(0.0) / per_hour))
     });
+    let is_working_set =
+        monitor_of(run, metric).is_some_and(|(it, resource)| it.kind == "podUsage" && resource == "memory");
+    let note = if is_working_set { format!("; {WORKING_SET}") } else { String::new() };
     let resource = if usage.resource == "memory" { "memory".to_owned() } else { format!("{} usage", usage.resource) };
-    Some(format!("{resource} of pod {subject} {growth}{}", end.unwrap_or_default()))
+    Some(format!("{resource} of pod {subject} {growth}{}{note}", end.unwrap_or_default()))
 }
 
 fn describe_line(line: &MatchedLine) -> String {

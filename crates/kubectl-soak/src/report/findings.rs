@@ -4,7 +4,7 @@ use super::{
     RunRecords, cause,
     document::{BaselineReport, ChangeVerdict, MonitorReport, Report},
     format::{self, has_changed},
-    load_timeline, loads,
+    has_succeeded, load_timeline, loads,
 };
 use soak_api::spec::criteria::Statistic;
 
@@ -47,7 +47,7 @@ pub(super) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
     found
 }
 
-/// Returns the metric and the sentence of each drift that no check has allowed.
+/// Returns the metric and the sentence of each drift that is no part of a check's result.
 fn drifts(report: &Report) -> impl Iterator<Item = (String, String)> {
     let usage = report.usage.iter().map(|it| (format!("monitors.{}.{}", it.monitor, it.resource), format::growth(it)));
     let metrics = report.shown_metrics().map(|it| {
@@ -58,8 +58,14 @@ fn drifts(report: &Report) -> impl Iterator<Item = (String, String)> {
         let sentence = format::describe_drift(drift, unit).map(|drift| format!("monitors.{monitor}{series} {drift}"));
         (format!("monitors.{monitor}"), sentence)
     });
-    let found = usage.chain(metrics).chain(monitors).filter_map(|(metric, text)| Some((metric, text? + ".")));
-    found.filter(|(metric, _)| !report.allows(metric, Statistic::GrowthPerHour))
+    let found = usage.chain(metrics).chain(monitors).filter_map(|(metric, text)| Some((metric, text?)));
+    found.filter_map(|(metric, text)| {
+        if !report.allows(&metric, Statistic::GrowthPerHour) {
+            return Some((metric, text + "."));
+        }
+        // A success must not hide a resource that rises.
+        (has_succeeded(report) && metric.starts_with("monitors.")).then(|| (metric, text + "; its check allows that."))
+    })
 }
 
 /// Describes the changed metrics. Without such a metric, says how many could be judged.

@@ -247,9 +247,7 @@ pub fn growth(usage: &UsageReport) -> Option<String> {
 
 /// Describes when growing memory reaches its limit.
 pub(super) fn time_to_limit(limit: f64, hours: f64) -> String {
-    // The slope is too uncertain for minutes, unless there is little time left.
-    let seconds = if hours < 3.0 { (hours * 60.0).round().max(1.0) * 60.0 } else { hours.round() * 3_600.0 };
-    format!("reaches its limit of {} in {}", bytes(limit), duration(seconds))
+    format!("reaches its limit of {} in {}", bytes(limit), soak_api::format::forecast(hours))
 }
 
 /// Describes a drift: `rises by 3 s per hour (1 s to 5 s), +9 % over the run`. Returns `None` if no drift was detected.

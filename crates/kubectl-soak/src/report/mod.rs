@@ -17,6 +17,7 @@ mod loads;
 mod markdown;
 mod monitors;
 mod page;
+mod profiles;
 mod records;
 pub mod search;
 mod series;
@@ -39,6 +40,7 @@ use soak_api::{
     spec::{
         criteria::{MAX_CHECKS, MAX_COVERAGE},
         load::MAX_LOADS,
+        monitor::MAX_USAGE_MONITORS,
     },
 };
 
@@ -46,6 +48,7 @@ pub use document::{
     BaselineReport, ChangeVerdict, ComparisonReport, DriftDirection, DriftReport, Estimate, FailureGroup, FaultSummary,
     MetricReport, Report, StepReport, UsageReport, schema,
 };
+pub use profiles::profile_files;
 pub use records::RunRecords;
 pub use series::{CycleSeries, series};
 pub use statistics::{SIGNIFICANCE, compare, compare_runs};
@@ -88,7 +91,7 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
             .summary
             .iter()
             .flat_map(|summary| &summary.checks)
-            .take(MAX_CHECKS + MAX_COVERAGE + MAX_LOADS * MAX_THRESHOLDS)
+            .take(MAX_CHECKS + MAX_USAGE_MONITORS + MAX_COVERAGE + MAX_LOADS * MAX_THRESHOLDS)
             .cloned()
             .collect(),
         significance,

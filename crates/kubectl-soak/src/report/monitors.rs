@@ -71,9 +71,9 @@ pub(super) fn find_drifts<'a>(
 ) -> Vec<Drift> {
     let convert = |(samples, restarts): (_, Option<_>)| (to_series(samples), restarts.map(to_series));
     let all: Vec<Vec<_>> = monitors.map(|subjects| subjects.into_iter().map(convert).collect()).collect();
-    let subjects = all
-        .iter()
-        .map(|it| it.iter().map(|(samples, restarts)| Subject { samples, restarts: restarts.as_ref() }).collect());
+    let subjects = all.iter().map(|it| {
+        it.iter().map(|(samples, restarts)| Subject { samples, restarts: restarts.as_ref(), memory: None }).collect()
+    });
     soak_analysis::subject_drifts(&subjects.collect::<Vec<_>>(), significance)
 }
 
@@ -100,7 +100,10 @@ pub(super) fn describe_usage(monitors: &[MonitorRecord], significance: f64) -> V
     // The load causes changes of the CPU usage, and restarts are single events.
     let leaking: Vec<Vec<_>> = ["memory", "disk"]
         .into_iter()
-        .flat_map(|resource| monitors.iter().map(move |monitor| (monitor, resource)))
+        // The check of a `podLeaks` monitor judges its resources.
+        .flat_map(|resource| {
+            monitors.iter().filter(|monitor| monitor.kind != "podLeaks").map(move |monitor| (monitor, resource))
+        })
         .map(|(monitor, resource)| {
             let pods = monitor.pods.iter().filter(|pod| pod.series.contains_key(resource));
             pods.map(|pod| (monitor.name.as_str(), pod, resource)).collect()

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::Value;
 
-use super::{MatchedLines, MonitorPlan, PodSeries, RecentEvaluations, Source, usage};
+use super::{Inspections, MatchedLines, MonitorPlan, PodSeries, RecentEvaluations, Source, usage};
 use soak_analysis::{Series, Sketch};
 use soak_api::{
     checkpoint::{MonitorStatus, PodUsage},
@@ -96,7 +96,7 @@ pub fn evaluate(
 fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> SubjectEvaluation {
     let Subject { name, sample, value } = subject;
     let name = shorten_name(name);
-    let mut usage = matches!(plan.source, Source::PodUsage(_)).then(|| usage::samples(&name, &value));
+    let mut usage = plan.source.has_resources().then(|| usage::samples(&name, &value));
     // Without a response, `response.error` contains the reason.
     let request_error = value["error"].as_str().filter(|_| matches!(plan.source, Source::Http(_))).map(str::to_owned);
     let matches = value["pattern"].as_str().filter(|_| matches!(plan.source, Source::PodLogs(_)));
@@ -241,6 +241,8 @@ pub struct MonitorObservation {
     pub recent: Option<RecentEvaluations>,
     /// Lines that matched the patterns of a `podLogs` monitor.
     pub lines: MatchedLines,
+    /// Results of the inspectors of a `podLeaks` monitor.
+    pub inspections: Inspections,
     /// Time between two samples.
     pub interval_milliseconds: u64,
     is_checked: bool,
@@ -277,6 +279,7 @@ impl MonitorObservation {
             pods: PodSeries::new(MAX_POD_BUCKETS, width),
             new_pods: PodSeries::new(MAX_POD_BUCKETS, width),
             lines: MatchedLines::default(),
+            inspections: Inspections::default(),
             is_recorded: false,
         }
     }
@@ -294,6 +297,7 @@ impl MonitorObservation {
         self.failures.discard_before(millis);
         self.sampled_failures.discard_before(millis);
         self.lines.discard_until(millis);
+        self.inspections.collections.retain(|it| it.at.timestamp_millis() > millis);
         self.sketches.retain(|(at, _)| *at > millis);
         self.extra_sketches.retain(|(at, _)| *at > millis);
     }

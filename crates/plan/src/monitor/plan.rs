@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::LogPatterns;
+use super::{LogPatterns, leaks};
 use crate::{
     PlanError,
     error::{RESPONSE_FIELDS, check_field},
@@ -11,8 +11,8 @@ use soak_api::{
     Duration, Reason,
     spec::{
         monitor::{
-            AlertPolicy, AlertRule, HttpMonitor, MAX_USAGE_MONITORS, Monitor, PodHealthMonitor, PodLogsMonitor,
-            PodUsageMonitor, PromqlMonitor, ResourceMonitor, Severity,
+            AlertPolicy, AlertRule, HttpMonitor, MAX_USAGE_MONITORS, Monitor, PodHealthMonitor, PodLeaksMonitor,
+            PodLogsMonitor, PodUsageMonitor, PromqlMonitor, ResourceMonitor, Severity,
         },
         step::check_target,
     },
@@ -20,16 +20,19 @@ use soak_api::{
 use soak_expr::{Condition, Expression, VariableNames, check_json};
 
 /// Fields of the variables that are the same in all monitors.
-const FIELDS: [(&str, &[&str]); 5] = [
+const FIELDS: [(&str, &[&str]); 6] = [
     ("run", &["name", "namespace", "uid", "attempt"]),
     ("pod", &["name", "phase", "ready", "ended", "restarts", "restarted", "oomKilled", "crashLoop", "reason"]),
     ("usage", &["name", "uid", "createdAt", "cpu", "memory", "memoryLimit", "disk", "restarts"]),
+    ("resources", leaks::FIELDS),
     ("log", &["pod", "matches", "pattern"]),
     RESPONSE_FIELDS,
 ];
 
 /// Default interval between two samples.
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(15);
+/// Default interval of a `podLeaks` monitor, which gives a run of a few minutes enough samples.
+const INSPECTION_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Source of samples.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,6 +40,7 @@ pub enum Source {
     Resource(ResourceMonitor),
     PodHealth(PodHealthMonitor),
     PodUsage(PodUsageMonitor),
+    PodLeaks(PodLeaksMonitor),
     PodLogs(PodLogsMonitor),
     Promql(PromqlMonitor),
     Http(HttpMonitor),
@@ -49,6 +53,7 @@ impl Source {
             Self::Resource(_) => "resource",
             Self::PodHealth(_) => "podHealth",
             Self::PodUsage(_) => "podUsage",
+            Self::PodLeaks(_) => "podLeaks",
             Self::PodLogs(_) => "podLogs",
             Self::Promql(_) => "promql",
             Self::Http(_) => "http",
@@ -61,6 +66,7 @@ impl Source {
             Self::Resource(_) => "object",
             Self::PodHealth(_) => "pod",
             Self::PodUsage(_) => "usage",
+            Self::PodLeaks(_) => "resources",
             Self::PodLogs(_) => "log",
             Self::Promql(_) => "labels",
             Self::Http(_) => "response",
@@ -70,10 +76,15 @@ impl Source {
     /// Returns whether the source belongs to a cluster.
     pub const fn has_cluster(&self) -> bool {
         match self {
-            Self::Resource(_) | Self::PodHealth(_) | Self::PodUsage(_) | Self::PodLogs(_) => true,
+            Self::Resource(_) | Self::PodHealth(_) | Self::PodUsage(_) | Self::PodLeaks(_) | Self::PodLogs(_) => true,
             Self::Promql(_) => false,
             Self::Http(it) => it.service.is_some(),
         }
+    }
+
+    /// Returns whether the source measures the resources of pods.
+    pub const fn has_resources(&self) -> bool {
+        matches!(self, Self::PodUsage(_) | Self::PodLeaks(_))
     }
 
     /// Returns the fields that can contain `${...}`.
@@ -82,6 +93,7 @@ impl Source {
             Self::Resource(it) => json!(it),
             Self::PodHealth(it) => json!(it),
             Self::PodUsage(it) => json!(it),
+            Self::PodLeaks(it) => json!(it),
             Self::PodLogs(it) => json!(it),
             Self::Promql(it) => json!(it),
             Self::Http(it) => json!(it),
@@ -130,20 +142,21 @@ impl MonitorPlan {
         condition.references().any(|it| it.variable == "monitors" && it.field.is_none_or(|name| name == self.name))
     }
 
+    /// Returns whether the monitor has its own check for leaks.
+    pub const fn finds_leaks(&self) -> bool {
+        matches!(self.source, Source::PodLeaks(_))
+    }
+
     /// Returns whether the monitor is also evaluated after each change of its objects.
     pub const fn is_watching(&self) -> bool {
         matches!(self.source, Source::Resource(_) | Source::PodHealth(_) | Source::PodLogs(_))
     }
 
-    /// Returns the maximum duration of an evaluation. It must end before the next one starts, except for `podUsage`, which can need
+    /// Returns the maximum duration of an evaluation. It must end before the next one starts, except for those of resources, which can need
     /// several requests.
     pub fn timeout(&self) -> std::time::Duration {
         let (shortest, longest) = (Duration::from_secs(1).as_std(), Duration::from_secs(10).as_std());
-        if matches!(self.source, Source::PodUsage(_)) {
-            longest
-        } else {
-            self.interval.as_std().clamp(shortest, longest)
-        }
+        if self.source.has_resources() { longest } else { self.interval.as_std().clamp(shortest, longest) }
     }
 
     /// Returns the maximum duration of the request of an `http` monitor. The rest of the evaluation must fit into [`Self::timeout`].
@@ -159,11 +172,14 @@ impl MonitorPlan {
 
 /// Parses the monitors of a spec.
 pub fn parse(monitors: &[Monitor]) -> Result<Vec<MonitorPlan>, PlanError> {
-    let mut usage_monitors = monitors.iter().enumerate().filter(|(_, monitor)| monitor.pod_usage.is_some());
-    if let Some((index, _)) = usage_monitors.nth(MAX_USAGE_MONITORS) {
-        let problem =
-            format!("a run can have at most {MAX_USAGE_MONITORS} podUsage monitors; use a selector for several pods");
-        return Err(PlanError::new(format!("spec.monitors[{index}].podUsage"), problem));
+    let mut usage_monitors =
+        monitors.iter().enumerate().filter(|(_, monitor)| monitor.pod_usage.is_some() || monitor.pod_leaks.is_some());
+    if let Some((index, monitor)) = usage_monitors.nth(MAX_USAGE_MONITORS) {
+        let problem = format!(
+            "a run can have at most {MAX_USAGE_MONITORS} podUsage monitors and podLeaks monitors together; use a selector for several pods"
+        );
+        let field = if monitor.pod_usage.is_some() { "podUsage" } else { "podLeaks" };
+        return Err(PlanError::new(format!("spec.monitors[{index}].{field}"), problem));
     }
     let mut names = std::collections::BTreeSet::new();
     monitors
@@ -183,12 +199,25 @@ pub fn parse(monitors: &[Monitor]) -> Result<Vec<MonitorPlan>, PlanError> {
 }
 
 fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError> {
-    let Monitor { name, cluster, interval, resource, pod_health, pod_usage, pod_logs, promql, http, value, alerts } =
-        monitor;
+    let Monitor {
+        name,
+        cluster,
+        interval,
+        resource,
+        pod_health,
+        pod_usage,
+        pod_leaks,
+        pod_logs,
+        promql,
+        http,
+        value,
+        alerts,
+    } = monitor;
     let sources: Vec<Source> = [
         resource.clone().map(Source::Resource),
         pod_health.clone().map(Source::PodHealth),
         pod_usage.clone().map(Source::PodUsage),
+        pod_leaks.clone().map(Source::PodLeaks),
         pod_logs.clone().map(Source::PodLogs),
         promql.clone().map(Source::Promql),
         http.clone().map(Source::Http),
@@ -199,26 +228,15 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
     let Ok([source]) = <[Source; 1]>::try_from(sources) else {
         return Err(PlanError::new(
             path,
-            "exactly one of resource, podHealth, podUsage, podLogs, promql and http is required",
+            "exactly one of resource, podHealth, podUsage, podLeaks, podLogs, promql and http is required",
         ));
     };
     if cluster.is_some() && !source.has_cluster() {
         let problem = format!("must not be set for {} monitors, which connect to an address", source.kind());
         return Err(PlanError::new(format!("{path}.cluster"), problem));
     }
-    if let Source::Promql(it) = &source {
-        it.connection()
-            .check()
-            .map_err(|(field, problem)| PlanError::new(format!("{path}.promql.{field}"), problem))?;
-    }
-    if let Source::Http(it) = &source {
-        check_target(it.url.as_deref(), it.service.as_ref(), it.connection())
-            .map_err(|(field, problem)| PlanError::new(format!("{path}.http.{field}"), problem))?;
-    }
-    if let Source::PodLogs(logs) = &source {
-        LogPatterns::check(logs)
-            .map_err(|(field, problem)| PlanError::new(format!("{path}.podLogs.{field}"), problem))?;
-    }
+    check_source(&source)
+        .map_err(|(field, problem)| PlanError::new(format!("{path}.{}.{field}", source.kind()), problem))?;
     let base = VariableNames::new(["run", "params"]);
     check_json(&source.fields(), &base)
         .map_err(|(field, error)| PlanError::expression(format!("{path}.{}.{field}", source.kind()), &error))?;
@@ -239,7 +257,9 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
             Ok(value)
         })
         .transpose()?;
-    let interval = interval.unwrap_or(DEFAULT_INTERVAL).max(Duration::from_secs(1));
+    let interval = interval
+        .unwrap_or(if pod_leaks.is_some() { INSPECTION_INTERVAL } else { DEFAULT_INTERVAL })
+        .max(Duration::from_secs(1));
     let rule_variables = with_subject.with_double("value");
     if let Source::PodHealth(PodHealthMonitor { policy, .. }) | Source::PodLogs(PodLogsMonitor { policy, .. }) = &source
         && *policy != AlertPolicy::Record
@@ -275,10 +295,24 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         source,
         value,
         rules,
-        is_checked: false,
+        is_checked: pod_leaks.is_some(),
         keeps_subjects: false,
         is_timed: false,
     })
+}
+
+/// Checks the fields of a source. Returns the invalid field with its problem.
+fn check_source(source: &Source) -> Result<(), (String, String)> {
+    fn own((field, problem): (impl Into<String>, impl Into<String>)) -> (String, String) {
+        (field.into(), problem.into())
+    }
+    match source {
+        Source::Promql(it) => it.connection().check().map_err(own),
+        Source::Http(it) => check_target(it.url.as_deref(), it.service.as_ref(), it.connection()).map_err(own),
+        Source::PodLogs(it) => LogPatterns::check(it).map_err(own),
+        Source::PodLeaks(it) => leaks::check(it).map_err(own),
+        Source::Resource(_) | Source::PodHealth(_) | Source::PodUsage(_) => Ok(()),
+    }
 }
 
 fn parse_rule(rule: &AlertRule, variables: &VariableNames, path: &str) -> Result<RulePlan, PlanError> {
@@ -329,6 +363,6 @@ fn default_rules(source: &Source) -> Vec<AlertRule> {
             Severity::Warning,
             AlertPolicy::Record,
         )],
-        Source::Resource(_) | Source::PodUsage(_) | Source::Promql(_) => Vec::new(),
+        Source::Resource(_) | Source::PodUsage(_) | Source::PodLeaks(_) | Source::Promql(_) => Vec::new(),
     }
 }

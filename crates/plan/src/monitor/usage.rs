@@ -5,7 +5,10 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use serde_json::Value;
 
 use soak_analysis::Series;
-use soak_api::{checkpoint::PodUsage, text};
+use soak_api::{
+    checkpoint::{PodUsage, Quantity},
+    text,
+};
 
 /// Maximum length of a UID in bytes. Those of Kubernetes have 36, but the server of a tenant can return any string.
 const MAX_UID_BYTES: usize = 64;
@@ -21,16 +24,19 @@ pub(crate) const RESOURCES: [&str; 4] = ["cpu", "memory", "disk", RESTARTS];
 /// Resources whose worst pod is never dropped.
 const WATCHED_RISES: [&str; 3] = ["memory", "disk", RESTARTS];
 
-/// Returns the samples of a pod from the variable `usage`.
+/// Returns the samples of a pod from the variable `usage` or `resources`.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the conversion saturates")]
 pub(super) fn samples(name: &str, usage: &Value) -> PodUsage<f64> {
-    let sample = |resource: &&str| Some(((*resource).to_owned(), usage[*resource].as_f64()?));
+    let sample = |resource: &str| Some((resource.to_owned(), usage[resource].as_f64()?));
+    let resources = RESOURCES.into_iter().chain(Quantity::BUILT_IN.map(|(name, _)| name));
+    let gauges = usage["gauges"].as_object().into_iter().flatten();
+    let gauges = gauges.filter_map(|(name, value)| Some((Quantity::Gauge(name.clone()).to_string(), value.as_f64()?)));
     PodUsage {
         pod: name.to_owned(),
         uid: text::cut(usage["uid"].as_str().unwrap_or_default(), MAX_UID_BYTES),
         created_at: usage["createdAt"].as_str().and_then(|time| time.parse().ok()),
         memory_limit: usage["memoryLimit"].as_f64().map(|bytes| bytes as u64),
-        series: RESOURCES.iter().filter_map(sample).collect(),
+        series: resources.filter_map(sample).chain(gauges).collect(),
     }
 }
 

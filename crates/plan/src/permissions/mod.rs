@@ -51,7 +51,11 @@ pub fn for_run(spec: &SoakRunSpec, plan: &Plan, scope: &Scope) -> Requirements {
         match &monitor.source {
             Source::Http(it) => secrets::add_connection(&mut found, "http", it.connection(), scope),
             Source::Promql(it) => secrets::add_connection(&mut found, "promql", it.connection(), scope),
-            Source::Resource(_) | Source::PodHealth(_) | Source::PodUsage(_) | Source::PodLogs(_) => {}
+            Source::Resource(_)
+            | Source::PodHealth(_)
+            | Source::PodUsage(_)
+            | Source::PodLeaks(_)
+            | Source::PodLogs(_) => {}
         }
     }
     for (field, pods) in &plan.evidence {
@@ -129,6 +133,11 @@ fn add_monitor(collector: &mut Collector<'_>, monitor: &MonitorPlan) {
         Source::PodUsage(_) => {
             collector.add(WATCH, &pods);
             collector.add(&["list"], &Objects::pod_metrics().in_namespace(&fields["namespace"]));
+        }
+        Source::PodLeaks(_) => {
+            collector.add(WATCH, &pods);
+            collector.add(&["get"], &pods.subresource("log"));
+            collector.add(&["patch"], &pods.subresource("ephemeralcontainers"));
         }
         Source::PodLogs(_) => {
             collector.add(WATCH, &pods);

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     PlanError,
-    monitor::{MonitorPlan, RESOURCES, Source},
+    monitor::{MonitorPlan, RESOURCES, RESTARTS, Source, quantities},
 };
 use soak_analysis::Range;
 use soak_api::{
@@ -40,7 +40,7 @@ pub enum MetricSource {
         name: String,
     },
     Monitor(String),
-    /// One resource of the pods of a `podUsage` monitor.
+    /// One resource of the pods of a `podUsage` or `podLeaks` monitor.
     Usage {
         monitor: String,
         resource: String,
@@ -272,18 +272,14 @@ impl Metrics<'_> {
             (&["monitors", name], _) => {
                 let unit = match monitor(name)? {
                     MonitorPlan { source: Source::Http(_), value: None, .. } => Some(Unit::Milliseconds),
-                    MonitorPlan { source: Source::PodUsage(_), value: None, .. } => Some(Unit::Bytes),
+                    MonitorPlan { source, value: None, .. } if source.has_resources() => Some(Unit::Bytes),
                     _ => None,
                 };
                 (MetricSource::Monitor(name.into()), unit)
             }
             (&["monitors", name, resource], _) => {
-                if !matches!(monitor(name)?.source, Source::PodUsage(_)) {
-                    return Err(format!("must be monitors.{name}, because only podUsage monitors have resources"));
-                }
-                find_named("resource", resource, RESOURCES.iter(), |it| it)?;
-                let unit = if matches!(resource, "memory" | "disk") { Unit::Bytes } else { Unit::Number };
-                (MetricSource::Usage { monitor: name.into(), resource: resource.into() }, Some(unit))
+                let unit = find_resource(monitor(name)?, resource)?;
+                (MetricSource::Usage { monitor: name.into(), resource: resource.into() }, unit)
             }
             _ => {
                 return Err("must be cycle, cycles, phases.NAME, phases.*, steps.NAME.outputs.OUTPUT, loads.NAME, \
@@ -367,6 +363,25 @@ impl Metrics<'_> {
             _ => None,
         }
     }
+}
+
+/// Returns the unit of a resource of a monitor if it is certain, or why the resource doesn't exist.
+fn find_resource(monitor: &MonitorPlan, resource: &str) -> Result<Option<Unit>, String> {
+    let known: Vec<String> = match &monitor.source {
+        Source::PodUsage(_) => RESOURCES.map(String::from).into(),
+        Source::PodLeaks(it) => quantities(it).map(String::from).chain([RESTARTS.into()]).collect(),
+        _ => {
+            let name = &monitor.name;
+            return Err(format!(
+                "must be monitors.{name}, because only podUsage monitors and podLeaks monitors have resources"
+            ));
+        }
+    };
+    find_named("resource", resource, known.iter(), |it| it)?;
+    Ok(match resource {
+        "memory" | "disk" | "heap" => Some(Unit::Bytes),
+        _ => (!resource.starts_with("gauges.")).then_some(Unit::Number),
+    })
 }
 
 pub(super) fn find_named<'a, T>(

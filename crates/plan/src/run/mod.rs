@@ -258,6 +258,11 @@ impl Plan {
         })
     }
 
+    /// Returns whether a monitor has its own check for leaks.
+    pub fn finds_leaks(&self) -> bool {
+        self.monitors.iter().any(MonitorPlan::finds_leaks)
+    }
+
     /// Returns the phases of a section in order.
     pub fn section(&self, section: SectionKind) -> &[PhasePlan] {
         match section {

@@ -4,6 +4,7 @@
 
 pub(crate) mod definitions;
 mod evidence;
+mod inspectors;
 pub(crate) mod logs;
 pub(crate) mod provenance;
 pub(crate) mod records;

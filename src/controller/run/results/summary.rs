@@ -7,7 +7,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::{
-    evidence, provenance,
+    evidence, inspectors, provenance,
     records::{
         comparable_environment, limit_step_files, monitor_observations, object_store, run_ref, storage_failure,
         task_result,
@@ -45,6 +45,7 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
     let share = |(rate, lower, upper)| SuccessRate { rate, lower, upper, confidence: figures.confidence };
     let partial = SummaryRecord::from_status(run_ref(task_ctx, &status), &status);
     let mut monitors = monitors::run_samples(&task_ctx.plan, &status, &monitor_observations(task_ctx));
+    Box::pin(inspectors::stop(task_ctx, &status)).await;
     let since = status.recent_cycles.last().map(|cycle| cycle.started_at).or(status.started_at).unwrap_or(finished_at);
     let evidence = evidence::collect(task_ctx, phase == checkpoint::RunPhase::Failed, since, &mut monitors).await;
     let record = SummaryRecord {

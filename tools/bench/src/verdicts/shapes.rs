@@ -182,14 +182,15 @@ fn judge_restart(case: Case, rng: &mut Rng) -> Option<Verdict> {
     let memory = [life.values(rng, 0.0), life.values(rng, 0.0)].concat();
     let restarts: Vec<f64> = (0..case.count).map(|at| number(at / life.count)).collect();
     let (memory, restarts) = (pod_series(start, &memory[..case.count]), pod_series(start, &restarts));
-    worst_growth(&[Subject { samples: &memory, restarts: Some(&restarts) }], at_most(0.0)).map(|it| it.growth.verdict)
+    worst_growth(&[Subject { samples: &memory, restarts: Some(&restarts), memory: None }], at_most(0.0))
+        .map(|it| it.growth.verdict)
 }
 
 /// Returns the verdict on pods that live for an hour. The run ends at any age of the last one.
 fn judge_replaced(case: Case, rng: &mut Rng) -> Option<Verdict> {
     let memory = Case { count: case.count - rng.usize(..60), ..case }.values(rng, 0.0);
     let pods: Vec<Series> = (0..).zip(memory.chunks(60)).map(|(hour, life)| pod_series(hour * 60, life)).collect();
-    let subjects: Vec<_> = pods.iter().map(|samples| Subject { samples, restarts: None }).collect();
+    let subjects: Vec<_> = pods.iter().map(|samples| Subject { samples, restarts: None, memory: None }).collect();
     worst_growth(&subjects, at_most(0.0)).map(|it| it.growth.verdict)
 }
 

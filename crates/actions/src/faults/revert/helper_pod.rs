@@ -190,7 +190,9 @@ pub(crate) fn evaluate_pod(pod: &Pod) -> HelperPodState {
             ExitStatus::NotStarted => HelperExit::NotStarted(format!("the helper did not inject the fault{details}")),
             ExitStatus::Interrupted => HelperExit::Interrupted,
             ExitStatus::TargetLost => HelperExit::TargetLost,
-            ExitStatus::Failure => HelperExit::Unknown(format!("the helper exited with code {code}{details}")),
+            ExitStatus::Failure | ExitStatus::OtherUser => {
+                HelperExit::Unknown(format!("the helper exited with code {code}{details}"))
+            }
         });
     }
     let phase = status.phase.unwrap_or_default();

@@ -230,11 +230,12 @@ fn leak_of_one_pod_fails_run() {
     let pod = |name: &str, memory: u32| Subject {
         name: name.into(),
         sample: None,
-        value: json!({"uid": name, "memory": memory}),
+        value: json!({"uid": name, "memory": memory, "memoryLimit": 2_000_000}),
     };
     let leak = json!({"metric": "monitors.m.memory", "statistic": "GrowthPerHour", "max": "1Mi"});
     let pods = |at| Some(vec![pod("a", 1_000_000 - 1_000 * at), pod("b", 1_000_000 + 1_000 * at)]);
     expect(&monitored(json!({"podUsage": {}}), leak.clone(), pods), RunPhase::Failed, "in pod b is 3.4");
+    expect(&monitored(json!({"podUsage": {}}), leak.clone(), pods), RunPhase::Failed, "includes cached files");
     let many = |_| Some((0..20).map(|number| pod(&number.to_string(), 1_000)).collect());
     expect(&monitored(json!({"podUsage": {}}), leak, many), RunPhase::Inconclusive, "pods may be missing");
 }

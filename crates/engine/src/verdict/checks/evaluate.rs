@@ -197,6 +197,7 @@ impl Evaluation<'_> {
             mean: is_baseline.then(|| finite(self.compared_value(values)?.value)).flatten(),
             origin: self.state.baseline.origins.get(&self.check.quantity()).filter(|_| is_baseline).cloned(),
             accepted: false,
+            leak: None,
         };
         CheckResult { status: CheckStatus { name: name.clone(), outcome, message }, evidence }
     }
@@ -247,12 +248,8 @@ impl Evaluation<'_> {
                     }
                     subjects
                 });
-                return growth::measure(
-                    self.check,
-                    &values.series,
-                    subjects.as_ref().map_or(&[], PodSeries::pods),
-                    goal,
-                );
+                let subjects = subjects.as_ref().map_or(&[][..], PodSeries::pods);
+                return growth::measure(self.check, self.monitor, &values.series, subjects, goal);
             }
             Statistic::Change => return self.measure_change(values, range),
         };

@@ -1,19 +1,50 @@
 //! Measures the growth of a check's metric, and names the pod or the series that grows most.
 
 use super::evaluate::Measured;
-use soak_analysis::{Excuse, Goal, Growth, Series, Subject, Verdict, WorstGrowth, growth, worst_growth};
-use soak_api::{checkpoint::PodUsage, format};
+use soak_analysis::{
+    Excuse, Goal, Growth, Memory, Revision, Series, Subject, Verdict, WorstGrowth, growth, worst_growth,
+};
+use soak_api::{checkpoint::PodUsage, format, records::WORKING_SET};
 use soak_plan::{
-    monitor::{MAX_PODS, RESTARTS, VALUE},
+    monitor::{MAX_PODS, MonitorPlan, RESTARTS, Source, VALUE},
     run::{CheckPlan, MetricSource},
 };
 
 /// Returns the growth of a metric. `subjects` are the pods, objects or time series of its monitor, and `all` has the samples of all of them.
-pub(super) fn measure(check: &CheckPlan, all: &Series, subjects: &[PodUsage<Series>], goal: Goal) -> Option<Measured> {
-    if let MetricSource::Usage { resource, .. } = &check.metric.source {
-        return measure_worst(check, subjects, resource, ("pod", "pods"), goal);
+pub(super) fn measure(
+    check: &CheckPlan,
+    monitor: Option<&MonitorPlan>,
+    all: &Series,
+    subjects: &[PodUsage<Series>],
+    goal: Goal,
+) -> Option<Measured> {
+    let mut measured = measure_subjects(check, monitor.is_some_and(|it| reads_memory(check, it)), all, subjects, goal)?;
+    let is_working_set = monitor.is_some_and(|it| matches!(it.source, Source::PodUsage(_)) && reads_memory(check, it));
+    if is_working_set && measured.verdict != Some(Verdict::Passed) {
+        measured.remark.extend(["; ", WORKING_SET]);
     }
-    let alone = || measure_worst(check, subjects, VALUE, ("series", "series"), goal);
+    Some(measured)
+}
+
+/// Returns whether a check reads the memory of pods.
+fn reads_memory(check: &CheckPlan, monitor: &MonitorPlan) -> bool {
+    match &check.metric.source {
+        MetricSource::Usage { resource, .. } => resource == "memory",
+        _ => monitor.source.has_resources() && monitor.value.is_none(),
+    }
+}
+
+fn measure_subjects(
+    check: &CheckPlan,
+    is_memory: bool,
+    all: &Series,
+    subjects: &[PodUsage<Series>],
+    goal: Goal,
+) -> Option<Measured> {
+    if let MetricSource::Usage { resource, .. } = &check.metric.source {
+        return measure_worst(check, subjects, resource, is_memory, ("pod", "pods"), goal);
+    }
+    let alone = || measure_worst(check, subjects, VALUE, is_memory, ("series", "series"), goal);
     let together = |subject| Some(describe(check, &growth(all, goal)?, subject, None));
     match subjects {
         [] => together(String::new()),
@@ -37,11 +68,14 @@ fn measure_worst(
     check: &CheckPlan,
     subjects: &[PodUsage<Series>],
     resource: &str,
+    is_memory: bool,
     (noun, plural): (&str, &str),
     goal: Goal,
 ) -> Option<Measured> {
     let with_samples = subjects.iter().filter_map(|it| {
-        Some((&it.pod, Subject { samples: it.series.get(resource)?, restarts: it.series.get(RESTARTS) }))
+        #[expect(clippy::cast_precision_loss, reason = "limits are far below 2^53")]
+        let memory = is_memory.then(|| Memory { limit: it.memory_limit.map(|limit| limit as f64) });
+        Some((&it.pod, Subject { samples: it.series.get(resource)?, restarts: it.series.get(RESTARTS), memory }))
     });
     let (names, series): (Vec<_>, Vec<_>) = with_samples.unzip();
     let WorstGrowth { growth, subject, restarts, samples, unjudged, restless } = worst_growth(&series, goal)?;
@@ -68,6 +102,17 @@ fn describe(check: &CheckPlan, growth: &Growth, mut subject: String, samples: Op
     }
     let value = |value: f64| format::value(value, check.unit);
     let remark = match (growth.surge, growth.excuse, growth.verdict) {
+        _ if let Some(revision) = growth.revision => match revision {
+            Revision::Ended(hours) => {
+                format!("; it has been flat for {}, so a decision needs a longer run", format::forecast(hours))
+            }
+            Revision::Repeats => "; its lowest and highest samples stay the same".into(),
+            Revision::RisingFloor(slope) => format!("; its lowest samples rise steadily by {} per hour", value(slope)),
+            Revision::Young => "; a pod can warm up for 5 min, so a decision needs a longer run".into(),
+            Revision::AtLimit(limit) => {
+                format!("; it has grown to its limit of {}, which hides further growth", value(limit))
+            }
+        },
         _ if let Some(outlier) = growth.outlier => {
             format!("; a growth would rest on at most three samples, such as {}, which prove nothing", value(outlier))
         }

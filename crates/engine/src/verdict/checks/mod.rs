@@ -2,7 +2,7 @@
 //!
 //! After each cycle, [`collect`] adds the new samples to the status, and [`evaluate`] updates the results. [`baseline`] reads the summaries
 //! of earlier runs before the run starts. For checks over time, [`timed`] adds each sample when it arrives, [`episodes`] selects them, and
-//! [`window`] judges the worst period.
+//! [`window`] judges the worst period. [`leaks`] has the check of `podLeaks` monitors.
 //!
 //! This folder may use `soak-analysis`, and the samples of monitors and loads.
 
@@ -11,6 +11,7 @@ mod collect;
 mod episodes;
 mod evaluate;
 mod growth;
+pub(crate) mod leaks;
 mod thresholds;
 mod timed;
 mod window;
@@ -44,7 +45,8 @@ pub(crate) fn add_cycle(
     status: &mut RunState,
     context: &Context<'_>,
 ) {
-    if !plan.criteria.has_checks() && status.loads.iter().all(|load| load.thresholds.is_empty()) {
+    if !plan.criteria.has_checks() && !plan.finds_leaks() && status.loads.iter().all(|load| load.thresholds.is_empty())
+    {
         return;
     }
     let mut state = status.checks.take().unwrap_or_default();
@@ -176,7 +178,8 @@ pub(crate) fn update_results(plan: &Plan, status: &mut RunState, context: &Conte
     let Some(mut state) = status.checks.take().or_else(|| (!scripts.is_empty()).then(Box::default)) else { return };
     let checks = plan.criteria.checks.iter().map(|check| evaluate::evaluate(plan, check, &state, status, context));
     let coverage = plan.criteria.coverage.iter().map(|it| evaluate_coverage(it, &state, status.cycles.completed));
-    state.results = checks.chain(coverage).chain(scripts).collect();
+    let leaks = leaks::evaluate(plan, status, context.observations);
+    state.results = checks.chain(leaks).chain(coverage).chain(scripts).collect();
     status.checks = Some(state);
 }
 

@@ -84,6 +84,10 @@ impl<'a> Plots<'a> {
     /// Returns the caption and the chart of a failed check, with its thresholds.
     pub(super) fn draw_check(&self, check: &CheckResult) -> (String, String) {
         let (evidence, name) = (&check.evidence, &check.status.name);
+        // The resources of the pod follow with their sites.
+        if evidence.leak.is_some() {
+            return Default::default();
+        }
         let charts = [Self::draw_load, Self::draw_samples];
         // These charts show all samples, so their threshold would be wrong for a part of the time.
         charts

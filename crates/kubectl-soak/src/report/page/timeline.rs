@@ -162,6 +162,10 @@ impl Origin {
                 .take(MAX_POINTS)
                 .map(move |it| self.mark(it.from, Some(it.until), "bad", &description))
         });
+        let collections = run.sections().flat_map(|it| &it.monitors).flat_map(|it| &it.collections).map(|it| {
+            let end = it.at.checked_add_signed(chrono::TimeDelta::milliseconds(it.milliseconds.into()));
+            self.mark(it.at, end, "other", &format!("forced collection in {}: {} ms", it.pod, it.milliseconds))
+        });
         let lanes = [
             ("checks", checks.collect()),
             ("cycles", cycles),
@@ -169,6 +173,7 @@ impl Origin {
             ("faults", faults),
             ("alerts", alerts),
             ("restarts", pods),
+            ("forced GC", collections.collect()),
         ];
         lanes.into_iter().map(|(name, marks)| Lane { name, marks }).collect()
     }

@@ -67,7 +67,8 @@ fn leak_has_one_rate_and_comes_first() {
     }));
     records.summary.as_mut().unwrap().monitors = vec![usage_monitor()];
     let report = create_report(&records, None);
-    let expected = "Memory of pod shop-0 grows by 50 MiB per hour (allowed: 5 MiB), and at this rate reaches its limit of 1 GiB in 9 h.";
+    let expected = "Memory of pod shop-0 grows by 50 MiB per hour (allowed: 5 MiB), and at this rate reaches its limit of 1 GiB in 9 h; \
+                    this working set includes cached files, which a podLeaks monitor leaves out.";
     assert_eq!(report.cause, expected);
     let files = render_files(&report, &records, None).unwrap();
     let html = file(&files, "report.html");

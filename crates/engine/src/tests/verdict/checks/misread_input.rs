@@ -119,7 +119,7 @@ fn each_series_of_query_is_judged_and_named() {
 fn restart_of_container_hides_no_leak() {
     let leak = json!({"metric": "monitors.m.memory", "statistic": "GrowthPerHour", "max": "1Mi"});
     let pod = |at: u32| {
-        let value = json!({"uid": "a", "memory": 1_000_000 + 10_000 * (at % 85), "restarts": at / 85});
+        let value = json!({"uid": "a", "memory": 1_000_000 + 10_000 * (at % 85), "memoryLimit": 2_000_000, "restarts": at / 85});
         Some(vec![Subject { name: "a".into(), sample: None, value }])
     };
     expect(&monitored(json!({"podUsage": {}}), leak, pod), Failed, "in pod a before its first restart");

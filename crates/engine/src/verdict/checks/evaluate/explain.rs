@@ -12,7 +12,7 @@ use soak_api::{
     text,
 };
 use soak_plan::{
-    monitor::{MAX_PODS, MonitorPlan, Source},
+    monitor::{MAX_PODS, MonitorPlan},
     run::{CheckPlan, MetricSource},
 };
 
@@ -44,7 +44,7 @@ impl Evaluation<'_> {
         let expected = u64::try_from((end.max(self.context.now) - start).num_milliseconds()).ok()?
             / monitor::bucket_width(monitor).max(1);
         let mut evaluations = self.samples.problems.count();
-        if matches!(monitor.source, Source::PodUsage(_)) && self.check.statistic != Statistic::FailureRate {
+        if monitor.source.has_resources() && self.check.statistic != Statistic::FailureRate {
             // An evaluation can report the restarts of a pod even if its CPU, memory and disk usage are unknown.
             evaluations = evaluations.min(self.samples.values.count());
         }

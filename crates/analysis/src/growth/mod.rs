@@ -2,14 +2,31 @@
 
 #![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
 
+mod floor;
+#[cfg(test)]
+mod tests;
+mod trend;
+
 use crate::{
     Bucket, Measurement, Range, Series, Verdict,
     drift::MIN_VALUES,
     outliers::smooth,
     rise::{Excuse, Rise},
 };
+use floor::{Floor, last_share, repeats_itself};
+
+pub use trend::{Course, Trend, late_rise, trend};
 
 const MILLISECONDS_PER_HOUR: f64 = 3_600_000.0;
+/// Share of its limit from which a resource counts as used up.
+pub(crate) const FULL: f64 = 0.95;
+/// Share of a series that follows a usual warm-up.
+const AFTER_WARM_UP: f64 = 0.6;
+/// Last shares of a series, each with the share of its first slope that a floor must keep in it to prevent a success. Warm-ups lose more.
+/// The slopes of a short period vary more.
+const FLOOR_PERIODS: [(f64, f64); 3] = [(1.0, 0.75), (AFTER_WARM_UP, 0.75), (0.5, 0.45)];
+/// Share of its level by which a floor must rise to prevent a success.
+const FLOOR_RISE: f64 = 0.025;
 /// Share of the mean by which the last samples must exceed all earlier ones to prevent a success. Noisy samples need more.
 const SURGE: f64 = 0.25;
 
@@ -34,6 +51,28 @@ pub struct Growth {
     pub surge: Option<f64>,
     /// Worst one of a few samples without which there is no failure. The other fields then describe the series without them.
     pub outlier: Option<f64>,
+    pub revision: Option<Revision>,
+}
+
+/// Reason why the verdict isn't that of the slope.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Revision {
+    /// The series has grown, but has been flat for this many hours.
+    Ended(f64),
+    /// The series swings between a constant floor and a constant ceiling.
+    Repeats,
+    /// The lowest samples rise steadily by this much per hour.
+    RisingFloor(f64),
+    /// The memory of a pod was measured too briefly to tell a leak from a warm-up.
+    Young,
+    /// The memory of a pod has grown until it reached this limit.
+    AtLimit(f64),
+}
+
+impl Growth {
+    pub(crate) const fn revise(self, verdict: Verdict, revision: Revision) -> Self {
+        Self { verdict, revision: Some(revision), ..self }
+    }
 }
 
 /// Returns the growth of a series, or `None` for fewer than ten samples or four time intervals.
@@ -44,12 +83,32 @@ pub fn growth(series: &Series, goal: Goal) -> Option<Growth> {
 /// Returns the growth of time intervals of `width` milliseconds. The series ends during `partial`, so only its extremes count.
 pub(crate) fn growth_of(buckets: &[Bucket], partial: Option<&Bucket>, width: u64, goal: Goal) -> Option<Growth> {
     let growth = judge_all(buckets, partial, width, goal)?;
-    let Some((cleaned, outlier)) = smooth(buckets).filter(|_| growth.verdict == Verdict::Failed) else {
-        return Some(growth);
-    };
+    if growth.verdict != Verdict::Failed {
+        return Some(consider_floor(growth, buckets, width, goal));
+    }
+    let Some((cleaned, outlier)) = smooth(buckets) else { return Some(growth) };
     let rest = judge_all(&cleaned, None, width, goal)?;
     let unproven = Growth { verdict: Verdict::Inconclusive, outlier: Some(outlier), surge: None, ..rest };
     Some(if rest.verdict == Verdict::Failed { rest } else { unproven })
+}
+
+/// Corrects a verdict on a series whose swings hide its course.
+fn consider_floor(growth: Growth, buckets: &[Bucket], width: u64, Goal { range, .. }: Goal) -> Growth {
+    let rising = FLOOR_PERIODS.into_iter().rev().find_map(|(share, kept)| {
+        let floor = Floor::new(last_share(buckets, share), width, range.max)?;
+        (floor.rises_steadily(kept) && floor.excess > FLOOR_RISE * floor.start.abs()).then_some(floor)
+    });
+    // The floor of a few samples is mere noise.
+    let is_dense = buckets.iter().map(|it| it.count as usize).sum::<usize>() >= MIN_VALUES * MIN_VALUES;
+    match (growth.verdict, rising.filter(|_| is_dense)) {
+        (Verdict::Passed, Some(floor)) => growth.revise(Verdict::Inconclusive, Revision::RisingFloor(floor.per_hour)),
+        (Verdict::Inconclusive, None)
+            if is_dense && (range.min..=range.max).contains(&0.0) && repeats_itself(buckets) =>
+        {
+            growth.revise(Verdict::Passed, Revision::Repeats)
+        }
+        _ => growth,
+    }
 }
 
 /// Returns the growth of all samples, including outliers.
@@ -68,7 +127,12 @@ fn judge_all(buckets: &[Bucket], partial: Option<&Bucket>, width: u64, goal: Goa
             goal.needs_proof && window.excess.interval(confidence).1 > 0.0 && window.excuse != Some(Excuse::Negligible);
         let has_doubt = verdict == Verdict::Passed && (surge.is_some() || lacks_proof);
         let verdict = if has_doubt { Verdict::Inconclusive } else { verdict };
-        Some(Growth { per_hour, verdict, hours: window.duration, excuse: window.excuse, surge, outlier: None })
+        let (hours, excuse) = (window.duration, window.excuse);
+        let growth = Growth { per_hour, verdict, hours, excuse, surge, outlier: None, revision: None };
+        Some(match rise.flat_end.filter(|_| verdict == Verdict::Failed) {
+            Some(hours) => growth.revise(Verdict::Inconclusive, Revision::Ended(hours)),
+            None => growth,
+        })
     };
     let thresholds = [(-1.0, goal.range.min), (1.0, goal.range.max)].into_iter().filter(|(_, it)| it.is_finite());
     thresholds.filter_map(judge).max_by_key(|growth| growth.verdict.severity())

@@ -1,0 +1,153 @@
+//! Follows the log of one inspector.
+
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use chrono::{DateTime, Utc};
+use k8s_openapi::api::core::v1::Pod;
+use kube::{Api, api::LogParams};
+use parking_lot::Mutex;
+use tokio::{task::JoinHandle, time::sleep};
+
+use crate::log_lines::LogLines;
+use soak_api::{
+    checkpoint::{Inspection, Profile, Quantity},
+    records::Collection,
+    text,
+};
+use soak_helper::ephemeral::inspect::{Line, MAX_PROFILE_INTERVAL};
+use soak_limits::fair;
+use soak_net::cluster::error::{ApiFailure, Class};
+
+/// Delay before a log is opened again.
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+/// Maximum number of collections between two evaluations.
+const MAX_COLLECTIONS: usize = 64;
+
+/// Function that removes the values of Secrets from a string.
+pub type Redact = Arc<dyn Fn(String) -> String + Send + Sync>;
+
+/// Content of a log so far.
+pub(super) struct Received {
+    pub(super) inspection: Arc<Inspection>,
+    /// Latest values.
+    pub(super) values: BTreeMap<Quantity, f64>,
+    /// Time of the latest line, or of the start of the reader.
+    pub(super) heard_at: Instant,
+    pub(super) collections: Vec<Collection>,
+    /// Reason why the log can't be read.
+    pub(super) error: Option<String>,
+    /// Whether the inspector has ended, so that the log is read only once more.
+    pub(super) has_ended: bool,
+}
+
+/// Log of an inspector.
+pub(super) struct Log {
+    pub(super) api: Api<Pod>,
+    pub(super) pod: String,
+    pub(super) container: String,
+    pub(super) interval: Duration,
+    /// Quantities of the monitor. The target can write to the log too, so others are ignored.
+    pub(super) quantities: Vec<Quantity>,
+    pub(super) redact: Redact,
+}
+
+/// Task that reads a log. Dropping this value stops it.
+pub(super) struct Reader {
+    pub(super) received: Arc<Mutex<Received>>,
+    task: JoinHandle<()>,
+}
+
+impl Drop for Reader {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl Log {
+    pub(super) fn follow(self, inspection: Inspection) -> Reader {
+        let received = Arc::new(Mutex::new(Received {
+            inspection: Arc::new(inspection),
+            values: BTreeMap::new(),
+            heard_at: Instant::now(),
+            collections: Vec::new(),
+            error: None,
+            has_ended: false,
+        }));
+        Reader { task: fair::spawn(self.run(received.clone())), received }
+    }
+
+    async fn run(self, received: Arc<Mutex<Received>>) {
+        let mut until = DateTime::<Utc>::MIN_UTC;
+        loop {
+            let is_last = received.lock().has_ended;
+            let failure = self.read(&mut until, &received).await.err();
+            if is_last && failure.as_ref().is_none_or(|it| !it.class.is_transient()) {
+                return;
+            }
+            let failure = failure.filter(|it| !matches!(it.class, Class::NotFound | Class::Invalid));
+            received.lock().error =
+                failure.map(|failure| format!("failed to read the log of the inspector: {failure}"));
+            sleep(RETRY_DELAY).await;
+        }
+    }
+
+    async fn read(&self, until: &mut DateTime<Utc>, received: &Mutex<Received>) -> Result<(), ApiFailure> {
+        // These lines include the latest profile of each quantity.
+        let samples = MAX_PROFILE_INTERVAL.as_secs() / self.interval.as_secs().max(1);
+        let tail_lines = Some(i64::try_from(samples).unwrap_or(0) + 48);
+        let params =
+            LogParams { container: Some(self.container.clone()), follow: true, tail_lines, ..LogParams::default() };
+        let mut log = LogLines::open(&self.api, &self.pod, params, None).await?;
+        received.lock().error = None;
+        let known = *until;
+        while let Ok(Some((at, line))) = log.next().await {
+            if let Some(line) = serde_json::from_str(&line).ok().filter(|_| at >= known) {
+                *until = at;
+                self.add(line, &mut received.lock());
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&self, line: Line, received: &mut Received) {
+        received.heard_at = Instant::now();
+        match line {
+            Line::Sample { runtime, mut values } => {
+                values.retain(|quantity, _| self.quantities.contains(quantity));
+                received.values = values;
+                if received.inspection.runtime != runtime {
+                    Arc::make_mut(&mut received.inspection).runtime = runtime;
+                }
+            }
+            Line::Profile(profile) if self.quantities.contains(&profile.quantity) => {
+                let profiles = &mut Arc::make_mut(&mut received.inspection).profiles;
+                profiles.retain(|known| known.quantity != profile.quantity);
+                profiles.push(self.clean(profile));
+                profiles.sort_by(|one, other| one.quantity.cmp(&other.quantity));
+            }
+            Line::Collection { at, milliseconds } if received.collections.len() < MAX_COLLECTIONS => {
+                received.collections.push(Collection { pod: received.inspection.pod.clone(), at, milliseconds });
+            }
+            Line::Profile(_) | Line::Collection { .. } => {}
+        }
+    }
+
+    /// Limits the size of a profile, and removes the values of Secrets from its names.
+    fn clean(&self, mut profile: Profile) -> Profile {
+        let clean =
+            |name: &mut String, limit| *name = text::cut(&text::printable(&(self.redact)(std::mem::take(name))), limit);
+        profile.sites.truncate(Profile::MAX_SITES);
+        for site in &mut profile.sites {
+            site.stack.truncate(Profile::MAX_FRAMES);
+            site.stack.shrink_to_fit();
+            let names = site.stack.iter_mut().flat_map(|frame| [&mut frame.function, &mut frame.file]);
+            names.chain([&mut site.name]).for_each(|name| clean(name, Profile::MAX_NAME_BYTES));
+        }
+        profile.gap.iter_mut().for_each(|gap| clean(&mut gap.message, text::MESSAGE));
+        profile
+    }
+}

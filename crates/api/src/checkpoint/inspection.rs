@@ -1,0 +1,255 @@
+//! Resources of a container that an inspector has measured.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::unit::Unit;
+use soak_analysis::Series;
+
+/// Resource that can leak. A leak of one also raises later ones, so the first one is the cause.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(from = "String", into = "String")]
+#[schemars(inline)]
+pub enum Quantity {
+    /// Goroutines of a Go program.
+    Goroutines,
+    /// Open sockets.
+    Sockets,
+    /// Open file descriptors, including sockets.
+    Descriptors,
+    /// Processes, including zombies.
+    Processes,
+    /// Threads of all processes.
+    Threads,
+    /// Bytes that are in use after a garbage collection.
+    Heap,
+    /// Prometheus metric of the program.
+    Gauge(String),
+    /// Bytes of anonymous memory, which excludes cached files.
+    Memory,
+}
+
+impl Quantity {
+    /// All quantities except gauges, with their names.
+    pub const BUILT_IN: [(&'static str, Self); 7] = [
+        ("goroutines", Self::Goroutines),
+        ("sockets", Self::Sockets),
+        ("descriptors", Self::Descriptors),
+        ("processes", Self::Processes),
+        ("threads", Self::Threads),
+        ("heap", Self::Heap),
+        ("memory", Self::Memory),
+    ];
+    const GAUGES: &'static str = "gauges.";
+
+    /// Returns the unit of the samples.
+    pub fn unit(&self) -> Unit {
+        match self {
+            Self::Heap | Self::Memory => Unit::Bytes,
+            Self::Gauge(name) => Unit::from_name(name),
+            _ => Unit::Number,
+        }
+    }
+}
+
+impl fmt::Display for Quantity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Gauge(name) => write!(f, "{}{name}", Self::GAUGES),
+            _ => Self::BUILT_IN.iter().filter(|(_, it)| it == self).try_for_each(|(name, _)| f.write_str(name)),
+        }
+    }
+}
+
+impl From<String> for Quantity {
+    fn from(name: String) -> Self {
+        let built_in = Self::BUILT_IN.into_iter().find(|(it, _)| *it == name).map(|(_, quantity)| quantity);
+        built_in.unwrap_or_else(|| Self::Gauge(name.strip_prefix(Self::GAUGES).unwrap_or(&name).to_owned()))
+    }
+}
+
+impl From<Quantity> for String {
+    fn from(quantity: Quantity) -> Self {
+        quantity.to_string()
+    }
+}
+
+/// Runtime of the largest process of a container.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Runtime {
+    /// Go.
+    Go,
+    /// Java virtual machine.
+    Jvm,
+    /// Node.js.
+    Node,
+    /// Any other program.
+    #[default]
+    #[serde(other)]
+    Other,
+}
+
+/// Call in a stack.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Frame {
+    /// Name of the function.
+    pub function: String,
+    /// Path of the source file.
+    pub file: String,
+    /// Line in that file.
+    pub line: u32,
+}
+
+/// Samples of a resource since the start of an inspector.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Track {
+    /// First sample.
+    pub first: f64,
+    /// Latest sample.
+    pub last: f64,
+    /// All samples, in at most [`BUCKETS`](Self::BUCKETS) time intervals.
+    #[serde(with = "encoded")]
+    pub series: Series,
+}
+
+impl Track {
+    /// Maximum number of time intervals.
+    pub const BUCKETS: usize = 24;
+
+    /// Creates a track without samples, whose time intervals have at least `width` milliseconds.
+    pub fn new(width: u64) -> Self {
+        Self { first: 0.0, last: 0.0, series: Series::new(Self::BUCKETS, width) }
+    }
+
+    /// Adds a sample that was taken `millis` milliseconds after 1970.
+    pub fn record(&mut self, millis: i64, value: f64) {
+        let is_first = self.series.is_empty();
+        if self.series.record(millis, value) {
+            (self.first, self.last) = (if is_first { value } else { self.first }, value);
+        }
+    }
+}
+
+mod encoded {
+    use serde::{Deserialize, Deserializer, Serializer, de::Error};
+
+    use super::{Series, Track};
+
+    pub(super) fn serialize<S: Serializer>(series: &Series, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&series.to_text())
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Series, D::Error> {
+        Series::from_text(&String::deserialize(deserializer)?, Track::BUCKETS)
+            .ok_or_else(|| D::Error::custom("invalid series"))
+    }
+}
+
+/// Function, class, file or peer that holds a part of a resource.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Site {
+    /// Name, such as `main.auditTrail (audit.go:21)`.
+    pub name: String,
+    /// Largest stack that leads to the site, innermost frame first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stack: Vec<Frame>,
+    /// Whether the site belongs to the runtime, as arrays do, so that it says little about the cause.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_generic: bool,
+    /// Part of the resource that the site holds.
+    pub track: Track,
+}
+
+/// Course of one resource, and of the sites that have grown most.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Profile {
+    /// Resource that was measured.
+    pub quantity: Quantity,
+    /// Sum of all sites, except for ignored ones.
+    pub total: Track,
+    /// Highest possible value.
+    pub limit: Option<f64>,
+    /// Sites that have grown most, in this order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sites: Vec<Site>,
+    /// Latest reason why samples are missing.
+    pub gap: Option<Gap>,
+}
+
+impl Profile {
+    /// Maximum number of sites.
+    pub const MAX_SITES: usize = 10;
+    /// Maximum number of frames of a stack.
+    pub const MAX_FRAMES: usize = 8;
+    /// Maximum length of a name or a path in bytes.
+    pub const MAX_NAME_BYTES: usize = 160;
+}
+
+/// Reason why samples are missing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Gap {
+    /// Cause and cure.
+    pub message: String,
+    /// Whether a run can succeed without the samples, because other resources show such a leak too, or because its spec says so.
+    #[serde(default)]
+    pub is_tolerable: bool,
+}
+
+/// Resources of a container between two restarts.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Inspection {
+    /// UID of the pod, with the name of the inspector.
+    pub id: String,
+    /// Name of the pod. If the monitor has a `cluster`, it starts with the name of the cluster.
+    pub pod: String,
+    /// Image of the container.
+    pub image: String,
+    /// Number of restarts before the inspection.
+    pub restarts: u64,
+    /// Runtime of the program.
+    pub runtime: Runtime,
+    /// Whether the kernel has killed the container for lack of memory.
+    pub ran_out_of_memory: bool,
+    /// Latest profile of each quantity, in the order of the quantities.
+    pub profiles: Vec<Profile>,
+}
+
+impl Inspection {
+    /// Returns the profile of a quantity.
+    pub fn profile(&self, quantity: &Quantity) -> Option<&Profile> {
+        self.profiles.iter().find(|it| it.quantity == *quantity)
+    }
+
+    /// Removes the stacks, and all sites but the first two.
+    pub(super) fn drop_details(&mut self) {
+        for profile in &mut self.profiles {
+            profile.sites.truncate(2);
+            profile.sites.iter_mut().for_each(|site| site.stack.clear());
+        }
+    }
+}
+
+/// Result of the search for leaks.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct LeakEvidence {
+    /// Resource that leaks or may leak, such as `heap`. Unset if there is none.
+    pub resource: Option<Quantity>,
+    /// Function, class, file or peer that holds the growing part.
+    pub site: Option<String>,
+    /// Growth for each request of the run's only load.
+    pub per_request: Option<f64>,
+    /// Time from the last sample until the container reaches a limit.
+    pub hours_to_limit: Option<f64>,
+    /// Time for which a pod must run for a decision.
+    pub hours_to_decide: Option<f64>,
+}

@@ -1,0 +1,145 @@
+use serde_json::{Value, json};
+
+use super::*;
+use soak_api::checkpoint::{Gap, Profile, Runtime, Site, Track};
+
+const MIB: f64 = 1_048_576.0;
+/// Requests per hour at 200 per second.
+const RATE: f64 = 720_000.0;
+
+/// Returns a track with a sample every ten seconds. `value` gets the minutes since the start.
+fn track(minutes: u32, value: impl Fn(f64) -> f64) -> Track {
+    let mut track = Track::new(10_000);
+    for seconds in (0..=minutes * 60).step_by(10) {
+        track.record(i64::from(seconds) * 1_000, value(f64::from(seconds) / 60.0));
+    }
+    track
+}
+
+fn profile(quantity: Quantity, total: Track) -> Profile {
+    Profile { quantity, total, limit: None, sites: Vec::new(), gap: None }
+}
+
+fn site(name: &str, is_generic: bool, track: Track) -> Site {
+    Site { name: name.into(), stack: Vec::new(), is_generic, track }
+}
+
+fn memory(minutes: u32, per_minute: f64, limit: Option<f64>) -> Profile {
+    let total = track(minutes, |at| (40.0 + per_minute * at) * MIB);
+    Profile { limit: limit.map(|it| it * MIB), ..profile(Quantity::Memory, total) }
+}
+
+fn life(pod: &str, runtime: Runtime, profiles: Vec<Profile>) -> Inspection {
+    Inspection { id: pod.into(), pod: pod.into(), image: "shop:1".into(), runtime, profiles, ..Inspection::default() }
+}
+
+fn monitor(fields: &Value) -> MonitorPlan {
+    let spec = serde_json::from_value(json!({"name": "m", "podLeaks": fields})).unwrap();
+    soak_plan::monitor::parse(&[spec]).unwrap().remove(0)
+}
+
+#[track_caller]
+fn expect_with(fields: &Value, lives: &[Inspection], outcome: Outcome, part: &str) {
+    let result = conclude(&monitor(fields), &lives.iter().collect::<Vec<_>>(), None, Some(RATE)).status;
+    assert!(result.outcome == outcome && result.message.contains(part), "{result:?}");
+}
+
+#[track_caller]
+fn expect(lives: &[Inspection], outcome: Outcome, part: &str) {
+    expect_with(&json!({}), lives, outcome, part);
+}
+
+#[test]
+fn sentence_names_resource_site_rate_and_limit() {
+    let leaking = || track(5, |at| 6_000.0 * at);
+    let sites = vec![site("main.auditTrail (audit.go:21)", false, leaking())];
+    let goroutines = Profile { sites, ..profile(Quantity::Goroutines, leaking()) };
+    let pod = |name| life(name, Runtime::Go, vec![goroutines.clone(), memory(5, 10.0, Some(550.0))]);
+    let sentence = "pod a leaks 360\u{202f}000 goroutines per hour (1 per request) in main.auditTrail (audit.go:21), and reaches \
+                    its memory limit of 550 MiB in 46 min";
+    expect(&[pod("a"), pod("b")], Outcome::Failed, sentence);
+}
+
+#[test]
+fn class_of_program_is_named_instead_of_its_arrays() {
+    let bytes = |size: f64| track(5, |at| MIB + 12_000.0 * size * at);
+    let warming = site("shop.Config", false, track(5, |at| if at < 3.0 { 0.0 } else { MIB }));
+    let sites = vec![site("byte[]", true, bytes(1_040.0)), warming, site("shop.Receipt", false, bytes(16.0))];
+    let heap = Profile { sites, ..profile(Quantity::Heap, bytes(1_056.0)) };
+    expect(&[life("a", Runtime::Jvm, vec![heap, memory(5, 0.0, None)])], Outcome::Failed, "class shop.Receipt");
+}
+
+#[test]
+fn memory_alone_fails_only_near_its_limit_or_after_an_hour() {
+    let pod = |runtime, minutes, limit| [life("a", runtime, vec![memory(minutes, 12.0, limit)])];
+    expect(&pod(Runtime::Other, 5, None), Outcome::Inconclusive, "a pod that runs for 1 h 15 min");
+    expect(&pod(Runtime::Other, 5, Some(256.0)), Outcome::Failed, "reaches its memory limit of 256 MiB in 13 min");
+    expect(&pod(Runtime::Jvm, 5, Some(256.0)), Outcome::Inconclusive, "a leak or a warm-up");
+    expect(&pod(Runtime::Jvm, 75, None), Outcome::Failed, "leaks 720 MiB of memory per hour");
+}
+
+#[test]
+fn container_at_its_limit_does_not_succeed() {
+    let full =
+        |quantity, limit: f64| Profile { limit: Some(limit), ..profile(quantity, track(5, |at| limit * at.min(1.0))) };
+    let files = life("a", Runtime::Other, vec![full(Quantity::Descriptors, 1_024.0), memory(5, 0.0, None)]);
+    expect(&[files], Outcome::Failed, "has reached its limit of 1024 file descriptors");
+    expect(
+        &[life("a", Runtime::Other, vec![full(Quantity::Memory, 64.0 * MIB)])],
+        Outcome::Inconclusive,
+        "raise the limit",
+    );
+}
+
+#[test]
+fn kill_for_lack_of_memory_fails_only_after_growth() {
+    let killed = |per_minute| Inspection {
+        ran_out_of_memory: true,
+        ..life("a", Runtime::Other, vec![memory(1, per_minute, Some(256.0))])
+    };
+    let next = life("b", Runtime::Other, vec![memory(5, 0.0, Some(256.0))]);
+    expect(&[killed(200.0), next.clone()], Outcome::Failed, "ran out of memory after 60 s");
+    expect(&[killed(0.0), next], Outcome::Succeeded, "no leak of memory within 5 min");
+}
+
+#[test]
+fn new_pod_may_grow_to_level_of_older_one() {
+    let pod = |name, minutes, full: f64| {
+        let heap = profile(Quantity::Heap, track(minutes, |at| (20.0 * at).min(full) * MIB));
+        life(name, Runtime::Go, vec![heap, memory(minutes, 0.0, None)])
+    };
+    expect(&[pod("old", 60, 100.0), pod("new", 4, 100.0)], Outcome::Succeeded, "no leak of heap, memory");
+    expect(&[pod("old", 60, 100.0), pod("new", 10, 1e9)], Outcome::Failed, "pod new leaks");
+    let upgraded = Inspection { image: "shop:2".into(), ..pod("new", 4, 1e9) };
+    expect(&[pod("old", 60, 100.0), upgraded], Outcome::Failed, "pod new leaks");
+}
+
+#[test]
+fn missing_samples_prevent_success_unless_they_are_ignored() {
+    let pod = |is_tolerable| {
+        let gap = Some(Gap { message: "/tmp is read-only".into(), is_tolerable });
+        [life("a", Runtime::Jvm, vec![Profile { gap, ..profile(Quantity::Heap, Track::new(1)) }, memory(5, 0.0, None)])]
+    };
+    expect(&pod(false), Outcome::Inconclusive, "failed to measure the heap of pod a: /tmp is read-only");
+    expect(&pod(true), Outcome::Succeeded, "samples of heap are missing: /tmp is read-only");
+    expect_with(&json!({"ignore": ["heap"]}), &pod(false), Outcome::Succeeded, "no leak of memory");
+    expect(&[], Outcome::Inconclusive, "no pod was inspected");
+    expect(
+        &[life("a", Runtime::Other, vec![memory(1, 0.0, None)])],
+        Outcome::Inconclusive,
+        "a pod that runs for 2 min",
+    );
+}
+
+#[test]
+fn leak_of_deleted_pod_stays_in_status() {
+    let monitor = monitor(&json!({}));
+    let mut stored = vec![life("leaking", Runtime::Other, vec![memory(5, 12.0, Some(256.0))])];
+    for number in 0..50 {
+        let mut observation = MonitorObservation::new(&monitor, chrono::DateTime::UNIX_EPOCH);
+        let healthy = life(&number.to_string(), Runtime::Other, vec![memory(3 + number, 0.0, None)]);
+        observation.inspections.latest = vec![healthy.into()];
+        stored = select(&monitor, &stored, Some(&observation), 2);
+    }
+    assert_eq!(stored.iter().map(|life| &*life.pod).collect::<Vec<_>>(), ["leaking", "49"]);
+}

@@ -1,0 +1,76 @@
+//! Arguments of an inspector, and the lines that it prints.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use chrono::{DateTime, Utc};
+use serde::{Deserialize, Serialize};
+
+use soak_api::{
+    checkpoint::{Profile, Quantity, Runtime},
+    spec::monitor::Gauges,
+};
+
+/// Maximum time between two profiles of a quantity.
+pub const MAX_PROFILE_INTERVAL: Duration = Duration::from_mins(10);
+/// Maximum length of a line in bytes.
+pub const MAX_LINE_BYTES: usize = 16_000;
+
+/// Task of an inspector.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Config {
+    /// ID of the container, as in the status of its pod.
+    pub container: String,
+    /// Time between two samples.
+    pub interval: Duration,
+    /// Time after which the inspector exits.
+    pub lifetime: Duration,
+    pub memory_limit: Option<f64>,
+    pub collections: Collections,
+    /// Whether the pod shares the network of its node, so that its loopback is not private.
+    pub has_host_network: bool,
+    pub pprof_port: Option<u16>,
+    pub gauges: Option<Gauges>,
+    /// Parts of the names of sites that don't count.
+    pub ignore: Vec<String>,
+}
+
+/// Whether an inspector may send signals and force garbage collections.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Collections {
+    Allowed,
+    /// The spec has turned them off.
+    #[default]
+    Unwanted,
+    /// The administrator doesn't allow them, for this reason.
+    Denied(String),
+}
+
+/// Line of the log.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
+pub enum Line {
+    /// Latest values.
+    Sample { runtime: Runtime, values: BTreeMap<Quantity, f64> },
+    /// Course of a quantity since the start. It replaces all earlier ones, so a reader needs only the end of the log.
+    Profile(Profile),
+    /// Forced garbage collection.
+    Collection { at: DateTime<Utc>, milliseconds: u32 },
+}
+
+impl Line {
+    /// Returns the line as JSON. A profile that is too long loses the stacks of its last sites, and then these sites.
+    pub(super) fn encode(mut self) -> String {
+        loop {
+            let text = serde_json::to_string(&self).unwrap_or_default();
+            let Self::Profile(Profile { sites, .. }) = &mut self else { return text };
+            if text.len() <= MAX_LINE_BYTES || sites.is_empty() {
+                return text;
+            }
+            match sites.iter_mut().rfind(|site| !site.stack.is_empty()) {
+                Some(site) => site.stack.clear(),
+                None => drop(sites.pop()),
+            }
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! Profiles from `/debug/pprof`, which Go programs serve, and some others with jemalloc.
+
+use std::{collections::BTreeSet, fs::File, io, net::SocketAddr, os::unix::fs::FileExt, path::Path, time::Instant};
+
+use soak_pprof::Frame;
+
+use super::{
+    super::{descriptors, http, protocol::Config, sockets, tracker::Snapshot},
+    Heap, site_name,
+};
+use crate::ephemeral::target::Process;
+
+const GOROUTINES: &str = "/debug/pprof/goroutine";
+/// Maximum number of ports that are tried.
+const MAX_PORTS: usize = 16;
+/// First elements of the import paths of the standard library.
+const STANDARD_LIBRARY: &str = "archive bufio bytes cmp compress container context crypto database debug embed encoding errors expvar fmt \
+    hash html image index internal io iter log maps math mime net os path reflect regexp runtime slices sort strconv strings sync syscall \
+    text time unicode unique vendor weak";
+
+/// Client for the profiles of a process.
+#[derive(Default)]
+pub(super) struct Pprof {
+    server: Option<SocketAddr>,
+    /// Servers that have responded without a profile.
+    others: BTreeSet<SocketAddr>,
+}
+
+impl Pprof {
+    /// Finds the port with the profiles, unless it is known. Each other port of the process gets one request.
+    pub(super) async fn find_server(&mut self, process: &Process, config: &Config) -> io::Result<()> {
+        if self.server.is_some() {
+            return Ok(());
+        }
+        if let Some(port) = config.pprof_port {
+            self.server = sockets::servers().iter().find(|it| it.local.port() == port).map(sockets::Socket::address);
+            return self
+                .server
+                .map(drop)
+                .ok_or_else(|| io::Error::other(format!("no process listens on the pprofPort {port}")));
+        }
+        for server in descriptors::servers(process)?.iter().map(sockets::Socket::address).take(MAX_PORTS) {
+            if self.others.contains(&server) {
+                continue;
+            }
+            let response = http::get(server, GOROUTINES).await;
+            // A program that is starting or paused gets another request.
+            if response.as_ref().is_err_and(|it| it.kind() != io::ErrorKind::InvalidData) {
+                continue;
+            }
+            if response.is_ok_and(|body| soak_pprof::read(body, "goroutine", |_, _| ()).is_ok()) {
+                self.server = Some(server);
+                return Ok(());
+            }
+            self.others.insert(server);
+        }
+        Err(io::Error::other(
+            "the Go program serves no profiles; import net/http/pprof, and listen on a port of localhost",
+        ))
+    }
+
+    pub(super) async fn goroutines<'a>(&self, ignore: &'a [String]) -> io::Result<Snapshot<'a>> {
+        parse(self.get(GOROUTINES).await?, "goroutine", ignore)
+    }
+
+    /// Returns the heap after the latest collection. A program collects at least every two minutes by itself.
+    pub(super) async fn heap<'a>(&self, collect: bool, ignore: &'a [String]) -> io::Result<Heap<'a>> {
+        let started = Instant::now();
+        let profile = self.get(if collect { "/debug/pprof/heap?gc=1" } else { "/debug/pprof/heap" }).await?;
+        let collection = collect.then(|| started.elapsed());
+        Ok(Heap { snapshot: parse(profile, "inuse_space", ignore)?, limit: None, collection })
+    }
+
+    async fn get(&self, path: &str) -> io::Result<Vec<u8>> {
+        http::get(self.server.ok_or(io::ErrorKind::NotConnected)?, path).await
+    }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "sizes are far below 2^53")]
+fn parse<'a>(profile: Vec<u8>, sample_type: &str, ignore: &'a [String]) -> io::Result<Snapshot<'a>> {
+    let mut snapshot = Snapshot::new(ignore);
+    let add = |frames: &[Frame<'_>], value: i64| {
+        let own = frames.iter().find(|frame| !is_standard(frame));
+        // A goroutine of the library is known by the function that it runs, and memory by the one that has allocated it.
+        let mut library = frames.iter().filter(|frame| !frame.function.starts_with("runtime."));
+        let library = if sample_type == "goroutine" { library.next_back() } else { library.next() };
+        let name = own.or(library).or(frames.first()).map(site_name).unwrap_or_default();
+        snapshot.add_stack(&name, own.is_none(), value as f64, frames);
+    };
+    soak_pprof::read(profile, sample_type, add).map_err(io::Error::other)?;
+    Ok(snapshot)
+}
+
+fn is_standard(frame: &Frame<'_>) -> bool {
+    let path = frame.function.split(['[', '(']).next().unwrap_or_default();
+    let root = path.split_once('/').or_else(|| path.split_once('.')).map_or(path, |(root, _)| root);
+    STANDARD_LIBRARY.split(' ').any(|name| name == root)
+        || frame.function.contains("jemalloc")
+        || frame.function.starts_with("alloc::")
+}
+
+/// Returns whether a program has the section that Go's linker adds, which `strip` keeps.
+pub(super) fn is_go(program: &Path) -> io::Result<bool> {
+    let file = File::open(program)?;
+    let number = |offset: u64, length: usize| {
+        let mut bytes = [0; 8];
+        file.read_exact_at(&mut bytes[..length], offset).map(|()| u64::from_le_bytes(bytes))
+    };
+    // The header of a 64-bit ELF file leads to the section with the names of all sections.
+    let header = number(0x28, 8)?.saturating_add(number(0x3a, 2)? * number(0x3e, 2)?);
+    let mut names = vec![0; number(header.saturating_add(0x20), 8)?.min(8_192) as usize];
+    file.read_exact_at(&mut names, number(header.saturating_add(0x18), 8)?)?;
+    Ok(names.split(|byte| *byte == 0).any(|name| name == b".go.buildinfo"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn site_is_innermost_function_outside_of_standard_library() {
+        let stack = |functions: &[&'static str]| {
+            let frame =
+                |function: &&'static str| Frame { function: (*function).into(), file: "/src/a.go".into(), line: 7 };
+            (functions.iter().map(frame).collect(), 1)
+        };
+        let stacks = [
+            stack(&[
+                "runtime.gopark",
+                "net/http.(*persistConn).roundTrip",
+                "shop/audit.Trail[go.shape.int]",
+                "main.main",
+            ]),
+            stack(&["runtime.gopark", "text.example.com/lib.Wait"]),
+            stack(&["runtime.gopark", "net.(*conn).Read", "net/http.(*persistConn).readLoop", "runtime.goexit"]),
+        ];
+        let snapshot = parse(soak_pprof::write("goroutine", "count", &stacks).unwrap(), "goroutine", &[]).unwrap();
+        let expected = [
+            ("net/http.(*persistConn).readLoop (a.go:7)", true, 1.0),
+            ("shop/audit.Trail[go.shape.int] (a.go:7)", false, 1.0),
+            ("text.example.com/lib.Wait (a.go:7)", false, 1.0),
+        ];
+        assert_eq!(snapshot.sites(), expected);
+        assert!(!is_go("/proc/self/exe".as_ref()).unwrap());
+    }
+}

@@ -1,0 +1,183 @@
+//! Histogram of the classes of a JVM, through the socket that `jcmd` uses. Images with only a JRE lack that program.
+
+use std::{
+    fs::{self, File},
+    io::{self, BufRead, BufReader, Read, Write},
+    os::unix::net::UnixStream,
+    path::PathBuf,
+    thread,
+    time::{Duration, Instant},
+};
+
+use rustix::process::Signal;
+
+use super::{
+    super::{http::TIMEOUT, tracker::Snapshot},
+    Heap, MAX_SIGNALS,
+};
+use crate::ephemeral::target::Process;
+
+/// Time in which a JVM opens its socket.
+const ATTACH_TIME: Duration = Duration::from_secs(5);
+/// Maximum size of a histogram in bytes. It is read line by line.
+const MAX_BYTES: u64 = 32 << 20;
+/// Prefixes of the classes that every program uses.
+const GENERIC: [&str; 8] =
+    ["java.", "javax.", "jdk.", "sun.", "com.sun.", "kotlin.", "scala.", "com.google.common.collect."];
+
+/// Client for the attach socket of a process.
+#[derive(Default)]
+pub(super) struct Attach {
+    signals: u32,
+    limit: Option<f64>,
+}
+
+impl Attach {
+    pub(super) fn heap<'a>(&mut self, process: &Process, ignore: &'a [String]) -> io::Result<Heap<'a>> {
+        process.user.run(|| {
+            if !socket(process).exists() {
+                self.open(process)?;
+            }
+            if self.limit.is_none() {
+                let flag =
+                    request(process, "printflag", "MaxHeapSize").and_then(io::read_to_string).unwrap_or_default();
+                self.limit = flag.rsplit_once('=').and_then(|(_, bytes)| bytes.trim().parse().ok());
+            }
+            let started = Instant::now();
+            let histogram = request(process, "inspectheap", "-live")?;
+            let collection = Some(started.elapsed());
+            Ok(Heap { snapshot: parse(histogram, ignore)?, limit: self.limit, collection })
+        })
+    }
+
+    /// Lets the JVM open its socket. Without the file, the signal only prints the stacks of its threads.
+    fn open(&mut self, process: &Process) -> io::Result<()> {
+        let is_hotspot = !has_library(process, "libj9vm")
+            .map_err(|error| io::Error::other(format!("failed to read the JVM: {error}")))?;
+        if !is_hotspot || !is_jvm(process)? {
+            return Err(io::Error::other(
+                "only JVMs that are based on HotSpot, such as Temurin, have a histogram of classes",
+            ));
+        }
+        let request = process.path(&format!("root/tmp/.attach_pid{}", process.pid));
+        File::create(&request).map_err(|error| {
+            io::Error::other(format!("the JVM needs a writable /tmp, such as an emptyDir: {error}"))
+        })?;
+        self.signals += 1;
+        let signaled = if self.signals <= MAX_SIGNALS { process.signal(Signal::QUIT) } else { Ok(()) };
+        let started = Instant::now();
+        while signaled.is_ok()
+            && self.signals <= MAX_SIGNALS
+            && !socket(process).exists()
+            && started.elapsed() < ATTACH_TIME
+        {
+            thread::sleep(Duration::from_millis(20));
+        }
+        fs::remove_file(request).and(signaled)?;
+        if socket(process).exists() {
+            Ok(())
+        } else {
+            Err(io::Error::other("the JVM doesn't respond; remove -XX:+DisableAttachMechanism"))
+        }
+    }
+}
+
+fn socket(process: &Process) -> PathBuf {
+    process.path(&format!("root/tmp/.java_pid{}", process.pid))
+}
+
+/// Sends a command with one argument, and returns its output.
+fn request(process: &Process, command: &str, argument: &str) -> io::Result<impl BufRead + use<>> {
+    let mut stream = UnixStream::connect(socket(process))?;
+    stream.set_read_timeout(Some(3 * TIMEOUT))?;
+    // Version 1 of the protocol always has three arguments.
+    stream.write_all(format!("1\0{command}\0{argument}\0\0\0").as_bytes())?;
+    let (mut output, mut code) = (BufReader::new(stream.take(MAX_BYTES)), String::new());
+    output.read_line(&mut code)?;
+    if code.trim() == "0" {
+        Ok(output)
+    } else {
+        Err(io::Error::other(format!("the JVM has rejected {command} with code {}", code.trim())))
+    }
+}
+
+/// Reads lines such as `1: 5120 81920 shop.Receipt (module)`.
+fn parse(histogram: impl BufRead, ignore: &[String]) -> io::Result<Snapshot<'_>> {
+    let mut snapshot = Snapshot::new(ignore);
+    for line in histogram.split(b'\n') {
+        let line = soak_api::limits::text(line?);
+        let mut words = line.split_ascii_whitespace();
+        match (words.next(), words.nth(1).and_then(|bytes| bytes.parse::<u64>().ok()), words.next()) {
+            (Some("Total"), Some(_), None) => return Ok(snapshot),
+            // The collector covers gaps with fillers.
+            (Some(_), Some(bytes), Some(class)) if !class.contains("jdk.internal.vm.Filler") => {
+                let is_generic = class.starts_with('[') || GENERIC.iter().any(|prefix| class.starts_with(prefix));
+                #[expect(clippy::cast_precision_loss, reason = "sizes are far below 2^53")]
+                snapshot.add(&source_name(class), is_generic, bytes as f64);
+            }
+            _ => {}
+        }
+    }
+    Err(io::Error::other(format!("the histogram of classes is malformed, or has more than {} MiB", MAX_BYTES >> 20)))
+}
+
+/// Returns the name of a class as Java writes it, such as `byte[]` for `[B`.
+fn source_name(class: &str) -> String {
+    let element = class.trim_start_matches('[');
+    let name = match element {
+        _ if element.len() == class.len() => class,
+        "B" => "byte",
+        "C" => "char",
+        "D" => "double",
+        "F" => "float",
+        "I" => "int",
+        "J" => "long",
+        "S" => "short",
+        "Z" => "boolean",
+        _ => element.strip_prefix('L').unwrap_or(element).trim_end_matches(';'),
+    };
+    name.to_owned() + &"[]".repeat(class.len() - element.len())
+}
+
+pub(super) fn is_jvm(process: &Process) -> io::Result<bool> {
+    has_library(process, "/libjvm.so")
+}
+
+fn has_library(process: &Process, name: &str) -> io::Result<bool> {
+    Ok(BufReader::new(File::open(process.path("maps"))?).lines().map_while(Result::ok).any(|line| line.contains(name)))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::{prelude::*, test_runner::RngSeed};
+
+    use super::*;
+
+    const HISTOGRAM: &str = " num     #instances         #bytes  class name (module)
+-------------------------------------------------------
+   1:         12000       12480000  [B (java.base@17.0.15)
+   2:         12000         192000  shop.Server$Receipt
+   3:            40           9000  [[Ljava.lang.Object; (java.base@17.0.15)
+   4:             9           4000  [Ljdk.internal.vm.FillerElement; (java.base@21)
+Total         24049       12685000
+";
+
+    #[test]
+    fn classes_of_program_differ_from_arrays() {
+        let expected = [
+            ("byte[]", true, 12_480_000.0),
+            ("java.lang.Object[][]", true, 9_000.0),
+            ("shop.Server$Receipt", false, 192_000.0),
+        ];
+        assert_eq!(parse(HISTOGRAM.as_bytes(), &[]).unwrap().sites(), expected);
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn histogram_without_its_end_is_rejected(length in 0..HISTOGRAM.find("Total").unwrap(), noise: Vec<u8>) {
+            prop_assert!(parse(&*[&HISTOGRAM.as_bytes()[..length], &noise].concat(), &[]).is_err());
+        }
+    }
+}

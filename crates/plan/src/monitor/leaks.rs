@@ -1,0 +1,76 @@
+//! Fields and results of `podLeaks` monitors.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use soak_analysis::Range;
+use soak_api::{
+    checkpoint::{Inspection, Quantity},
+    records::Collection,
+    spec::monitor::{MAX_GAUGES, PodLeaksMonitor},
+};
+
+/// Maximum number of pods that a monitor inspects at the same time.
+pub const MAX_INSPECTED_PODS: usize = 12;
+/// Maximum number of collections in a record.
+const MAX_COLLECTIONS: usize = 256;
+
+/// Fields of the variable `resources`.
+pub(super) const FIELDS: &[&str] = &[
+    "name",
+    "uid",
+    "createdAt",
+    "restarts",
+    "memoryLimit",
+    "memory",
+    "heap",
+    "goroutines",
+    "threads",
+    "descriptors",
+    "sockets",
+    "processes",
+    "gauges",
+];
+
+/// Returns the invalid field of a monitor with its problem.
+pub(super) fn check(monitor: &PodLeaksMonitor) -> Result<(), (&'static str, String)> {
+    let Some(gauges) = &monitor.gauges else { return Ok(()) };
+    let is_name = |name: &String| name.chars().all(|it| it.is_ascii_alphanumeric() || "_:".contains(it));
+    if !(1..=MAX_GAUGES).contains(&gauges.names.len()) || !gauges.names.iter().all(is_name) {
+        return Err((
+            "gauges.names",
+            format!("must be 1 to {MAX_GAUGES} names of metrics without labels, such as queue_length"),
+        ));
+    }
+    if gauges.path.as_ref().is_some_and(|path| !path.starts_with('/') || path.contains(char::is_whitespace)) {
+        return Err(("gauges.path", "must start with a slash and have no spaces, such as /metrics".into()));
+    }
+    Ok(())
+}
+
+/// Returns the quantities that a monitor can measure.
+pub fn quantities(monitor: &PodLeaksMonitor) -> impl Iterator<Item = Quantity> {
+    let gauges = monitor.gauges.iter().flat_map(|gauges| &gauges.names).cloned().map(Quantity::Gauge);
+    Quantity::BUILT_IN.into_iter().map(|(_, quantity)| quantity).chain(gauges)
+}
+
+/// Results of the inspectors of a monitor.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Inspections {
+    /// Containers that run, and the latest ones that have ended.
+    pub latest: Vec<Arc<Inspection>>,
+    /// Lowest and highest of the latest values of the running containers.
+    pub values: BTreeMap<Quantity, Range>,
+    /// Number of running pods that match the selector, but are not inspected.
+    pub skipped_pods: usize,
+    /// Forced collections that are not in a record yet.
+    pub collections: Vec<Collection>,
+}
+
+impl Inspections {
+    /// Replaces the inspections with newer ones, and adds their collections.
+    pub fn update(&mut self, new: Self) {
+        (self.latest, self.values, self.skipped_pods) = (new.latest, new.values, new.skipped_pods);
+        self.collections.extend(new.collections);
+        self.collections.drain(..self.collections.len().saturating_sub(MAX_COLLECTIONS));
+    }
+}
