@@ -18,6 +18,7 @@ mod input;
 mod integrations;
 mod kinds;
 mod kubectl_soak;
+mod leaks;
 mod lifecycle;
 mod loads;
 mod many_cycles;

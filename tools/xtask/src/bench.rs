@@ -13,14 +13,14 @@ use serde_json::{Value, json};
 use crate::{
     checks::suite,
     cluster,
-    examples::{first_soak, manifests},
+    examples::{first_soak, leaks, manifests},
     images::{load_images, operator_image},
     kubectl::Kubectl,
     long_run, operator, tools, workspace,
 };
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 18] = [
+const BENCHMARKS: [&str; 19] = [
     BUILD,
     ANALYSIS,
     VERDICTS,
@@ -30,6 +30,7 @@ const BENCHMARKS: [&str; 18] = [
     FIDELITY,
     manifests::NAME,
     first_soak::NAME,
+    leaks::NAME,
     long_run::NAME,
     NEIGHBOR,
     "start",
@@ -49,8 +50,8 @@ const FIDELITY: &str = "fidelity";
 const BUILD: &str = "build";
 const NEIGHBOR: &str = "neighbor";
 /// Benchmarks that use the development build.
-const WITHOUT_RELEASE: [&str; 7] =
-    [BUILD, SEARCH, FIDELITY, manifests::NAME, first_soak::NAME, long_run::NAME, NEIGHBOR];
+const WITHOUT_RELEASE: [&str; 8] =
+    [BUILD, SEARCH, FIDELITY, manifests::NAME, first_soak::NAME, leaks::NAME, long_run::NAME, NEIGHBOR];
 
 /// Returns whether a benchmark needs a cluster.
 fn needs_cluster(name: &str) -> bool {
@@ -60,7 +61,7 @@ fn needs_cluster(name: &str) -> bool {
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, leaks, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
     /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
     #[arg(long, default_value = "bench")]
@@ -74,7 +75,7 @@ pub struct Options {
     /// Number of cycles in `growth`, `long-run` and `analysis`. Defaults to 10,000.
     #[arg(long)]
     cycles: Option<u64>,
-    /// Manifest in `manifests`, such as `restarts`. Defaults to all.
+    /// Manifest in `manifests`, such as `restarts`, or workloads in `leaks`, such as `nginx,go-heap`. Defaults to all.
     #[arg(long)]
     manifest: Option<String>,
     /// CSV file with measured durations of equal runs, for `verdicts`. Each line is `BENCHMARK,FORK,VALUE,...`, with values around 1.
@@ -85,7 +86,7 @@ pub struct Options {
 impl Options {
     /// Returns whether the results don't depend on the version of Kubernetes, so that it need not be built.
     pub fn accepts_any_kubernetes(&self) -> bool {
-        matches!(self.name.as_deref(), Some(first_soak::NAME | long_run::NAME))
+        matches!(self.name.as_deref(), Some(first_soak::NAME | leaks::NAME | long_run::NAME))
     }
 }
 
@@ -163,6 +164,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             return last_line(command);
         }
         (first_soak::NAME, Some(cluster)) => return first_soak::run(cluster),
+        (leaks::NAME, Some(cluster)) => return leaks::run(cluster, options.manifest.as_deref()),
         (long_run::NAME, Some(cluster)) => return long_run::run(cluster, options.cycles.unwrap_or(10_000)),
         (manifests::NAME, Some(cluster)) => return manifests::run(cluster, options.manifest.as_deref()),
         _ => {}

@@ -16,7 +16,7 @@ use crate::{
     bench,
     checks::{audit, faults, installation, integrations, linters, text},
     cluster::{self, Running},
-    examples::{ci_soak, hub_switchover, raft, search, web_service},
+    examples::{ci_soak, hub_switchover, leaks, raft, search, web_service},
     generate,
     images::{load_images, operator_image, toxiproxy},
     tools, workspace,
@@ -325,6 +325,7 @@ fn environment(cluster: &Running) -> Result<Vec<(&'static str, String)>> {
     cluster.load_image(&toxiproxy::build()?)?;
     cluster.load_image(&operator_image::for_tests()?)?;
     load_images::load_all(cluster)?;
+    cluster.load_image(&leaks::images::go()?)?;
     workspace::binary("kubectl-soak")?;
     tools::debian("jq")?;
     let faketime = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);

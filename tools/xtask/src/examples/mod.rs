@@ -5,6 +5,7 @@ pub(crate) mod etcd_restart;
 pub(crate) mod example;
 pub(crate) mod first_soak;
 pub(crate) mod hub_switchover;
+pub(crate) mod leaks;
 pub(crate) mod manifests;
 pub(crate) mod raft;
 pub(crate) mod search;

@@ -34,8 +34,6 @@ pub fn load(cluster: &Running) -> Result<()> {
 
 /// Builds the images of the service, its storage and the operator, and loads them into a cluster.
 pub fn load_core(cluster: &Running) -> Result<()> {
-    // The other libraries of PostgreSQL are part of each Debian system, or dependencies of these.
-    tools::install(&[("/usr/share/doc/libpq5", "libpq5"), ("/usr/share/doc/libxml2", "libxml2")])?;
     cluster.load_image(&servers::versitygw(NAME)?)?;
     [operator_image::for_tests, toxiproxy::build, postgres, service]
         .into_iter()
@@ -81,7 +79,10 @@ fn service() -> Result<PathBuf> {
     image::build(&spec)
 }
 
-fn postgres() -> Result<PathBuf> {
+/// Builds the image `localhost/web-service-postgres:1`.
+pub fn postgres() -> Result<PathBuf> {
+    // The other libraries of PostgreSQL are part of each Debian system, or dependencies of these.
+    tools::install(&[("/usr/share/doc/libpq5", "libpq5"), ("/usr/share/doc/libxml2", "libxml2")])?;
     let user = tools::debian_server("postgresql-15", "usr")?;
     let root = user.parent().context("the package has no directory")?;
     // initdb requires a name for its user, and starts the server with sh.

@@ -26,6 +26,8 @@ use scenarios::Scenario;
 
 pub use images::load_core as load_core_images;
 
+pub use images::postgres as postgres_image;
+
 /// Name of the example, its directory and its namespace.
 pub const NAME: &str = "web-service";
 /// Namespace and service account of the node helpers.
