@@ -87,25 +87,51 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     network:
-                      description: Fault that cuts pods off from other pods, from IP addresses, or from the whole network. The default mode requires a helper pod on the node.
+                      description: Fault that cuts pods off from their peers, or that adds delay, loss or a limit of the bandwidth. The default mode requires a helper pod on the node.
                       nullable: true
                       properties:
                         addresses:
-                          description: IP addresses and CIDR ranges that the target can't reach, such as `10.0.0.7` or `10.1.0.0/16`.
+                          description: IP addresses and CIDR ranges of peers, such as `10.0.0.7` or `10.1.0.0/16`.
                           items:
                             maxLength: 64
                             minLength: 1
                             type: string
                           maxItems: 64
                           type: array
+                        bandwidth:
+                          description: Highest rate at which packets arrive, in `kbit`, `Mbit` or `Gbit` per second, such as `8Mbit`.
+                          maxLength: 16
+                          nullable: true
+                          type: string
+                        delay:
+                          description: Time by which each packet is late, such as `200ms`. A round trip takes longer by this time. At most 1m.
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                            rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                         except:
-                          description: IP addresses and CIDR ranges that remain reachable, such as the address of the node for probes. Must not be set together with `peerSelector` or `addresses`.
+                          description: IP addresses and CIDR ranges that the fault doesn't affect, such as the address of the node for probes. Must not be set together with peers.
                           items:
                             maxLength: 64
                             minLength: 1
                             type: string
                           maxItems: 64
                           type: array
+                        jitter:
+                          description: Largest random change of the delay in both directions. Packets keep their order. At most `delay`.
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                            rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
+                        loss:
+                          description: Share of the packets that are dropped at random, such as `10%`.
+                          maxLength: 12
+                          nullable: true
+                          type: string
                         means:
                           description: 'Deprecated: use mode.'
                           enum:
@@ -125,8 +151,16 @@ spec:
                           minimum: 1.0
                           nullable: true
                           type: integer
+                        peerHosts:
+                          description: Host names of peers, such as `db.example.com`. They are resolved as in the target, when the fault starts.
+                          items:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          maxItems: 16
+                          type: array
                         peerSelector:
-                          description: Label selector for pods in the target's namespace. The target can't reach them, except through the address of a Service. To block this address too, add it to `addresses`. Without `peerSelector` and `addresses`, the target can't reach any address.
+                          description: Label selector for peers in the target's namespace. It doesn't include the address of their Service, for which `peerService` exists.
                           properties:
                             matchExpressions:
                               description: Requirements that the labels of the objects must meet.
@@ -165,10 +199,36 @@ spec:
                               maxProperties: 32
                               type: object
                           type: object
+                        peerService:
+                          description: Service that is a peer, with the pods behind it.
+                          nullable: true
+                          properties:
+                            name:
+                              description: Name of the Service.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            namespace:
+                              description: Namespace of the Service. Defaults to that of the target.
+                              maxLength: 63
+                              minLength: 1
+                              nullable: true
+                              type: string
+                          required:
+                          - name
+                          type: object
                         peers:
                           description: 'Deprecated: use peerSelector.'
                           maxLength: 4096
                           type: string
+                        ports:
+                          description: TCP and UDP ports of the peers or of the target to which the fault is limited. Defaults to all traffic.
+                          items:
+                            maximum: 65535.0
+                            minimum: 1.0
+                            type: integer
+                          maxItems: 16
+                          type: array
                       type: object
                     node:
                       description: Fault that cordons nodes, and can drain them. Evicted pods are not restored.
@@ -340,9 +400,15 @@ spec:
                       - replicas
                       type: object
                     stress:
-                      description: Fault that uses CPU, memory or disk on the node of a pod.
+                      description: Fault that uses CPU, memory or disk on the node of a pod, or within the limits of its container.
                       nullable: true
                       properties:
+                        container:
+                          description: Name of the container for the scope `Container`. Defaults to the one that `kubectl exec` uses, but skips the proxy of a service mesh.
+                          maxLength: 63
+                          minLength: 1
+                          nullable: true
+                          type: string
                         cpuWorkers:
                           description: Number of threads that use CPU time, from 1 to 256.
                           maximum: 256.0
@@ -369,6 +435,13 @@ spec:
                           maximum: 1048576
                           minimum: 1
                           type: integer
+                        scope:
+                          description: Resources that a `stress` fault competes for.
+                          enum:
+                          - Node
+                          - Container
+                          nullable: true
+                          type: string
                       type: object
                       x-kubernetes-validations:
                       - message: at least one of cpuWorkers, memory and ephemeralStorage is required
@@ -771,12 +844,40 @@ spec:
                       x-kubernetes-validations:
                       - message: 'either type or disabled: true is required'
                         rule: has(self.type) != (has(self.disabled) && self.disabled)
+                    volumeFill:
+                      description: Fault that fills a volume of a pod.
+                      nullable: true
+                      properties:
+                        container:
+                          description: Name of the container that mounts the volume. Defaults to the one that `kubectl exec` uses, but skips the proxy of a service mesh.
+                          maxLength: 63
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        remaining:
+                          description: Space that remains, such as `10Mi`. Must not be set together with `usedPercent`.
+                          nullable: true
+                          pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
+                          type: string
+                        usedPercent:
+                          description: Share of the volume that is in use during the fault, from 1 to 100. Defaults to 100.
+                          maximum: 100.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        volume:
+                          description: 'Name of the volume in the pod: a claim, or an `emptyDir` in memory with a `sizeLimit`. Required if the container has several.'
+                          maxLength: 63
+                          minLength: 1
+                          nullable: true
+                          type: string
+                      type: object
                   required:
                   - name
                   type: object
                   x-kubernetes-validations:
-                  - message: an alternative must have exactly one of podKill, delete, scale, patch, process, network, dns, toxiproxy, stress, node, resource
-                    rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.node), has(self.resource)].exists_one(set, set)'
+                  - message: an alternative must have exactly one of podKill, delete, scale, patch, process, network, dns, toxiproxy, stress, volumeFill, node, resource
+                    rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.volumeFill), has(self.node), has(self.resource)].exists_one(set, set)'
                 maxItems: 16
                 minItems: 1
                 type: array
@@ -1139,25 +1240,51 @@ spec:
                 - name
                 type: object
               network:
-                description: Fault that cuts pods off from other pods, from IP addresses, or from the whole network. The default mode requires a helper pod on the node.
+                description: Fault that cuts pods off from their peers, or that adds delay, loss or a limit of the bandwidth. The default mode requires a helper pod on the node.
                 nullable: true
                 properties:
                   addresses:
-                    description: IP addresses and CIDR ranges that the target can't reach, such as `10.0.0.7` or `10.1.0.0/16`.
+                    description: IP addresses and CIDR ranges of peers, such as `10.0.0.7` or `10.1.0.0/16`.
                     items:
                       maxLength: 64
                       minLength: 1
                       type: string
                     maxItems: 64
                     type: array
+                  bandwidth:
+                    description: Highest rate at which packets arrive, in `kbit`, `Mbit` or `Gbit` per second, such as `8Mbit`.
+                    maxLength: 16
+                    nullable: true
+                    type: string
+                  delay:
+                    description: Time by which each packet is late, such as `200ms`. A round trip takes longer by this time. At most 1m.
+                    maxLength: 32
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                      rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                   except:
-                    description: IP addresses and CIDR ranges that remain reachable, such as the address of the node for probes. Must not be set together with `peerSelector` or `addresses`.
+                    description: IP addresses and CIDR ranges that the fault doesn't affect, such as the address of the node for probes. Must not be set together with peers.
                     items:
                       maxLength: 64
                       minLength: 1
                       type: string
                     maxItems: 64
                     type: array
+                  jitter:
+                    description: Largest random change of the delay in both directions. Packets keep their order. At most `delay`.
+                    maxLength: 32
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                      rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
+                  loss:
+                    description: Share of the packets that are dropped at random, such as `10%`.
+                    maxLength: 12
+                    nullable: true
+                    type: string
                   means:
                     description: 'Deprecated: use mode.'
                     enum:
@@ -1177,8 +1304,16 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  peerHosts:
+                    description: Host names of peers, such as `db.example.com`. They are resolved as in the target, when the fault starts.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
                   peerSelector:
-                    description: Label selector for pods in the target's namespace. The target can't reach them, except through the address of a Service. To block this address too, add it to `addresses`. Without `peerSelector` and `addresses`, the target can't reach any address.
+                    description: Label selector for peers in the target's namespace. It doesn't include the address of their Service, for which `peerService` exists.
                     properties:
                       matchExpressions:
                         description: Requirements that the labels of the objects must meet.
@@ -1217,10 +1352,36 @@ spec:
                         maxProperties: 32
                         type: object
                     type: object
+                  peerService:
+                    description: Service that is a peer, with the pods behind it.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the Service.
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      namespace:
+                        description: Namespace of the Service. Defaults to that of the target.
+                        maxLength: 63
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    required:
+                    - name
+                    type: object
                   peers:
                     description: 'Deprecated: use peerSelector.'
                     maxLength: 4096
                     type: string
+                  ports:
+                    description: TCP and UDP ports of the peers or of the target to which the fault is limited. Defaults to all traffic.
+                    items:
+                      maximum: 65535.0
+                      minimum: 1.0
+                      type: integer
+                    maxItems: 16
+                    type: array
                 type: object
               node:
                 description: Fault that cordons nodes, and can drain them. Evicted pods are not restored.
@@ -1318,6 +1479,17 @@ spec:
                             type: string
                           maxItems: 64
                           type: array
+                        bandwidth:
+                          maxLength: 16
+                          nullable: true
+                          type: string
+                        delay:
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                            rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                         except:
                           items:
                             maxLength: 64
@@ -1325,6 +1497,17 @@ spec:
                             type: string
                           maxItems: 64
                           type: array
+                        jitter:
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                            rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
+                        loss:
+                          maxLength: 12
+                          nullable: true
+                          type: string
                         means:
                           enum:
                           - Node
@@ -1341,6 +1524,13 @@ spec:
                           minimum: 1.0
                           nullable: true
                           type: integer
+                        peerHosts:
+                          items:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          maxItems: 16
+                          type: array
                         peerSelector:
                           properties:
                             matchExpressions:
@@ -1375,9 +1565,31 @@ spec:
                               maxProperties: 32
                               type: object
                           type: object
+                        peerService:
+                          nullable: true
+                          properties:
+                            name:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            namespace:
+                              maxLength: 63
+                              minLength: 1
+                              nullable: true
+                              type: string
+                          required:
+                          - name
+                          type: object
                         peers:
                           maxLength: 4096
                           type: string
+                        ports:
+                          items:
+                            maximum: 65535.0
+                            minimum: 1.0
+                            type: integer
+                          maxItems: 16
+                          type: array
                       type: object
                     node:
                       nullable: true
@@ -1524,6 +1736,11 @@ spec:
                     stress:
                       nullable: true
                       properties:
+                        container:
+                          maxLength: 63
+                          minLength: 1
+                          nullable: true
+                          type: string
                         cpuWorkers:
                           maximum: 256.0
                           minimum: 1.0
@@ -1545,6 +1762,12 @@ spec:
                           maximum: 1048576
                           minimum: 1
                           type: integer
+                        scope:
+                          enum:
+                          - Node
+                          - Container
+                          nullable: true
+                          type: string
                       type: object
                       x-kubernetes-validations:
                       - message: at least one of cpuWorkers, memory and ephemeralStorage is required
@@ -1882,12 +2105,35 @@ spec:
                       x-kubernetes-validations:
                       - message: 'either type or disabled: true is required'
                         rule: has(self.type) != (has(self.disabled) && self.disabled)
+                    volumeFill:
+                      nullable: true
+                      properties:
+                        container:
+                          maxLength: 63
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        remaining:
+                          nullable: true
+                          pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
+                          type: string
+                        usedPercent:
+                          maximum: 100.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        volume:
+                          maxLength: 63
+                          minLength: 1
+                          nullable: true
+                          type: string
+                      type: object
                   required:
                   - name
                   type: object
                   x-kubernetes-validations:
-                  - message: an alternative must have exactly one of podKill, delete, scale, patch, process, network, dns, toxiproxy, stress, node, resource
-                    rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.node), has(self.resource)].exists_one(set, set)'
+                  - message: an alternative must have exactly one of podKill, delete, scale, patch, process, network, dns, toxiproxy, stress, volumeFill, node, resource
+                    rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.volumeFill), has(self.node), has(self.resource)].exists_one(set, set)'
                 maxItems: 16
                 minItems: 1
                 type: array
@@ -2350,9 +2596,15 @@ spec:
                 - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
                   rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
               stress:
-                description: Fault that uses CPU, memory or disk on the node of a pod.
+                description: Fault that uses CPU, memory or disk on the node of a pod, or within the limits of its container.
                 nullable: true
                 properties:
+                  container:
+                    description: Name of the container for the scope `Container`. Defaults to the one that `kubectl exec` uses, but skips the proxy of a service mesh.
+                    maxLength: 63
+                    minLength: 1
+                    nullable: true
+                    type: string
                   cpuWorkers:
                     description: Number of threads that use CPU time, from 1 to 256.
                     maximum: 256.0
@@ -2379,6 +2631,13 @@ spec:
                     maximum: 1048576
                     minimum: 1
                     type: integer
+                  scope:
+                    description: Resources that a `stress` fault competes for.
+                    enum:
+                    - Node
+                    - Container
+                    nullable: true
+                    type: string
                 type: object
                 x-kubernetes-validations:
                 - message: at least one of cpuWorkers, memory and ephemeralStorage is required
@@ -2789,12 +3048,40 @@ spec:
                 x-kubernetes-validations:
                 - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
                   rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
+              volumeFill:
+                description: Fault that fills a volume of a pod.
+                nullable: true
+                properties:
+                  container:
+                    description: Name of the container that mounts the volume. Defaults to the one that `kubectl exec` uses, but skips the proxy of a service mesh.
+                    maxLength: 63
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  remaining:
+                    description: Space that remains, such as `10Mi`. Must not be set together with `usedPercent`.
+                    nullable: true
+                    pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
+                    type: string
+                  usedPercent:
+                    description: Share of the volume that is in use during the fault, from 1 to 100. Defaults to 100.
+                    maximum: 100.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  volume:
+                    description: 'Name of the volume in the pod: a claim, or an `emptyDir` in memory with a `sizeLimit`. Required if the container has several.'
+                    maxLength: 63
+                    minLength: 1
+                    nullable: true
+                    type: string
+                type: object
             required:
             - serviceAccountName
             type: object
             x-kubernetes-validations:
-            - message: an injection must have exactly one of podKill, delete, scale, patch, process, network, dns, toxiproxy, stress, node, resource, alternatives
-              rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.node), has(self.resource), (has(self.alternatives) || has(self.oneOf))].exists_one(set, set)'
+            - message: an injection must have exactly one of podKill, delete, scale, patch, process, network, dns, toxiproxy, stress, volumeFill, node, resource, alternatives
+              rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.volumeFill), has(self.node), has(self.resource), (has(self.alternatives) || has(self.oneOf))].exists_one(set, set)'
           status:
             description: Status of an injection.
             nullable: true
@@ -2899,6 +3186,41 @@ spec:
                     - undo
                   description: Target of a fault, with the data that is needed to revert the fault.
                   properties:
+                    figures:
+                      description: Figures of the helper. Unset if the fault has none, or if its helper was lost.
+                      nullable: true
+                      properties:
+                        filledBytes:
+                          description: Number of bytes that a `volumeFill` fault has used.
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                        packets:
+                          description: Number of packets that a `network` fault has seen. Without any, the fault had no effect.
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                        packetsDelayed:
+                          description: Number of these packets that were delayed.
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                        packetsDropped:
+                          description: Number of these packets that were dropped.
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                        stressorKills:
+                          description: Number of times that the kernel has killed the process of the fault instead.
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                        targetKills:
+                          description: Number of processes of the target that the kernel has killed for lack of memory during a `stress` fault.
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                      type: object
                     injectedAt:
                       description: Time at which the fault was first observed.
                       format: date-time

@@ -116,13 +116,15 @@ injections:
   maxPercent: 100
   # Maximum number of active injections in all namespaces. One namespace gets at most half of them.
   maxActive: 16
+  # Maximum space that a `volumeFill` fault uses in a volume, and maximum memory that a `stress` fault uses in a container.
+  maxSize: 100Gi
 
 loads:
   # Maximum number of worker pods of one load. The workers run in the namespace of their run, and count against its quota.
   maxWorkers: 64
 
-# Faults that need a privileged pod on the node of their target: `process`, `dns`, and `network` with the mode Node. The
-# service account of such an injection needs the permission to execute commands in the target pod.
+# Faults that need a privileged pod on the node of their target: `process`, `dns`, `network` with the mode Node, and `stress`
+# with the scope Container. The service account of such an injection needs the permission to execute commands in the target pod.
 nodeHelper:
   # Whether to allow these faults.
   enabled: false

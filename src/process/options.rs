@@ -147,6 +147,11 @@ fn parse_label(text: &str) -> Result<NamespaceLabel, String> {
     Ok(NamespaceLabel(Some((key.to_owned(), value.to_owned()))))
 }
 
+fn parse_size(text: &str) -> Result<u64, &'static str> {
+    soak_api::spec::fault::bytes(text)
+        .ok_or("must be a whole number with the unit k, M, G, Ki, Mi or Gi, such as 100Gi")
+}
+
 /// Limits for failure injections.
 #[derive(Clone, Debug, clap::Args)]
 #[expect(clippy::struct_field_names, reason = "the names are those of the options")]
@@ -171,6 +176,9 @@ pub(super) struct InjectionLimitOptions {
     /// Maximum number of injections that are active at the same time. One namespace gets at most half of them.
     #[arg(long, env = "SOAK_INJECTION_MAX_ACTIVE", default_value_t = 16)]
     pub(super) injection_max_active: usize,
+    /// Maximum space that a `volumeFill` fault uses in a volume, and maximum memory that a `stress` fault uses in a container.
+    #[arg(long, env = "SOAK_INJECTION_MAX_SIZE", default_value = "100Gi", value_parser = parse_size)]
+    pub(super) injection_max_size: u64,
 }
 
 impl InjectionLimitOptions {
@@ -182,6 +190,7 @@ impl InjectionLimitOptions {
             injection_max_targets,
             injection_max_percent,
             injection_max_active,
+            injection_max_size,
         } = self;
         let mut protected: BTreeSet<String> =
             injection_protected_namespaces.into_iter().filter(|it| !it.is_empty()).collect();
@@ -193,6 +202,7 @@ impl InjectionLimitOptions {
             max_targets: injection_max_targets,
             max_percent: usize::from(injection_max_percent),
             max_active: injection_max_active,
+            max_bytes: injection_max_size,
         }
     }
 }

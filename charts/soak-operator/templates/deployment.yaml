@@ -63,6 +63,9 @@ spec:
             - --injection-max-targets={{ .Values.injections.maxTargets }}
             - --injection-max-percent={{ .Values.injections.maxPercent }}
             - --injection-max-active={{ .Values.injections.maxActive }}
+            {{- with .Values.injections.maxSize }}
+            - --injection-max-size={{ . }}
+            {{- end }}
             {{- with .Values.loads }}
             - --load-max-workers={{ .maxWorkers }}
             {{- end }}

@@ -3,6 +3,7 @@
 //! The API can only add such a container. Its name says what it is for, and the status of the pod how it has ended, so the operator needs
 //! no other state.
 
+use chrono::{DateTime, TimeDelta, Utc};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
     Api, ResourceExt,
@@ -79,7 +80,7 @@ impl<'a> Target<'a> {
     }
 
     /// Returns the user of the container if an earlier ephemeral container or the container runtime has found it. The image can set it.
-    fn user(&self) -> Option<User> {
+    pub(crate) fn user(&self) -> Option<User> {
         let own =
             items(self.pod, "spec", "ephemeralContainers").filter(|it| it["targetContainerName"] == self.spec["name"]);
         let found = own.filter_map(|it| match state(self.pod, it["name"].as_str()?)? {
@@ -136,13 +137,28 @@ pub(crate) fn state(pod: &DynamicObject, name: &str) -> Option<State> {
     })
 }
 
+/// Returns the value of an option in the command of an ephemeral container.
+pub(crate) fn option<'a>(pod: &'a DynamicObject, name: &str, option: &str) -> Option<&'a str> {
+    let command = items(pod, "spec", "ephemeralContainers").find(|it| it["name"] == name)?["command"].as_array()?;
+    command.iter().skip_while(|word| *word != option).nth(1)?.as_str()
+}
+
+/// Returns the time at which an ephemeral container has exited, rounded up to a whole second.
+pub(crate) fn exited_at(pod: &DynamicObject, name: &str) -> Option<DateTime<Utc>> {
+    let status = items(pod, "status", "ephemeralContainerStatuses").find(|it| it["name"] == name)?;
+    status["state"]["terminated"]["finishedAt"]
+        .as_str()?
+        .parse::<DateTime<Utc>>()
+        .ok()?
+        .checked_add_signed(TimeDelta::seconds(1))
+}
+
 /// Returns the manifest of the container that stops another one, or `None` if that one has ended or is being stopped.
 pub(crate) fn stopper(pod: &DynamicObject, name: &str) -> Option<Value> {
     let other = items(pod, "spec", "ephemeralContainers").find(|it| it["name"] == name)?;
     let own = format!("{name}-stop");
     (state(pod, name) == Some(State::Running) && state(pod, &own).is_none()).then(|| {
-        let [image, target, security] = ["image", "targetContainerName", "securityContext"].map(|field| &other[field]);
-        json!({"name": own, "image": image, "command": [PROGRAM, "stop", name], "targetContainerName": target, "securityContext": security})
+        json!({"name": own, "image": other["image"], "command": [PROGRAM, "stop", name], "securityContext": other["securityContext"]})
     })
 }
 

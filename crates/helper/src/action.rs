@@ -1,21 +1,27 @@
 //! Actions of the node helper: how to inject, check and revert each of them.
 
-use std::{io, net::IpAddr, path::Path};
+use std::{cell::RefCell, io, net::IpAddr, path::Path};
 
+use chrono::{DateTime, Utc};
 use clap::{Subcommand, ValueEnum};
 use rustix::process::Signal;
 
 use super::{
+    background::Background,
     dns, effect,
     network::{open_pod_network, run_in_network},
     partition::{self, Blockade},
     prefix::{Prefix, routes},
-    process_scope::{ProcessScope, list_processes, process_state, strip_runtime},
-    resolv, signals,
+    pressure::{Pressure, is_stressor},
+    process_scope::{ProcessScope, list_processes, process_state, start_time, strip_runtime},
+    resolv::{self, Resolver},
+    shape::{self, Shape},
+    signals,
 };
+use soak_api::status::injection::FaultFigures;
 
 /// An action. The journal of an injection stores its command-line arguments.
-#[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
+#[derive(Clone, Debug, PartialEq, Subcommand)]
 pub enum HelperAction {
     /// Pause all processes of the container.
     Pause,
@@ -43,6 +49,10 @@ pub enum HelperAction {
         #[arg(long = "server")]
         servers: Vec<Prefix>,
     },
+    /// Delay and drop the packets that the pod receives from its peers.
+    Shape(Shape),
+    /// Use CPU and memory within the limits of the container.
+    Pressure(Pressure),
 }
 
 /// Signals that a process receives once. To stop processes, use [`HelperAction::Pause`].
@@ -78,6 +88,10 @@ pub(super) struct NodeTask<'a> {
     pub(super) container: &'a str,
     pub(super) key: &'a str,
     pub(super) action: &'a HelperAction,
+    /// Time at which the fault must end, even if the helper is frozen.
+    pub(super) until: DateTime<Utc>,
+    /// Thread of an action that needs one. Only the helper that has injected the fault has it.
+    pub(super) background: RefCell<Option<Background>>,
 }
 
 /// Result of an action.
@@ -139,7 +153,40 @@ impl NodeTask<'_> {
                 })?;
                 Ok(ActionState::Done(format!("routes: {count}")))
             }
+            HelperAction::Shape(shape) => {
+                let Some((network, pid)) = open_pod_network(self.proc, self.pod)?.zip(self.first_process()?) else {
+                    return Ok(ActionState::TargetMissing);
+                };
+                let (shape, key, until) = (shape.clone(), self.key.to_owned(), self.until);
+                let resolver = Resolver::read(self.proc, pid);
+                let background = run_in_network(network, async move || shape.start(&key, &resolver, until).await)?;
+                self.background.replace(Some(background));
+                Ok(ActionState::Done("packets are queued".into()))
+            }
+            HelperAction::Pressure(pressure) => {
+                let Some(pid) = self.first_process()? else { return Ok(ActionState::TargetMissing) };
+                self.background.replace(Some(pressure.start(self.proc, pid, self.until)?));
+                Ok(ActionState::Done("the stressor runs".into()))
+            }
         }
+    }
+
+    /// Ends the thread of the action, and returns its figures.
+    pub(super) fn stop_background(&self) -> io::Result<Option<FaultFigures>> {
+        self.background.take().map(Background::stop).transpose()
+    }
+
+    /// Returns the process that the container runtime has started. The others are its descendants, or were started by `kubectl exec`.
+    fn first_process(&self) -> io::Result<Option<u32>> {
+        let mut pids = list_processes(self.proc, self.container())?;
+        pids.retain(|pid| !is_stressor(self.proc, *pid));
+        Ok(pids.into_iter().min_by_key(|pid| start_time(self.proc, *pid).unwrap_or(u64::MAX)))
+    }
+
+    fn has_queue(&self) -> io::Result<Option<bool>> {
+        let key = self.key.to_owned();
+        let network = open_pod_network(self.proc, self.pod)?;
+        network.map(|network| run_in_network(network, async move || shape::is_active(&key))).transpose()
     }
 
     /// Checks from the network of the pod that the injected fault has an effect. Other faults check their effect when they are injected.
@@ -149,7 +196,9 @@ impl NodeTask<'_> {
     /// Returns an error with the cause if traffic still flows.
     pub(super) fn verify(&self) -> io::Result<()> {
         let servers = match self.action {
-            HelperAction::Pause | HelperAction::Signal { .. } => return Ok(()),
+            HelperAction::Pause | HelperAction::Signal { .. } | HelperAction::Shape(_) | HelperAction::Pressure(_) => {
+                return Ok(());
+            }
             HelperAction::Cut { .. } => None,
             HelperAction::Dns { .. } => Some(self.dns_servers()?),
         };
@@ -170,6 +219,8 @@ impl NodeTask<'_> {
                 Ok(matches!(signals::count_stopped_and_running(self.proc, self.container())?, (1.., _)))
             }
             HelperAction::Signal { .. } => Ok(false),
+            HelperAction::Shape(_) => Ok(self.has_queue()? == Some(true)),
+            HelperAction::Pressure(_) => Ok(self.background.borrow().as_ref().is_none_or(Background::is_running)),
             HelperAction::Cut { .. } | HelperAction::Dns { .. } => {
                 let Some(network) = open_pod_network(self.proc, self.pod)? else { return Ok(false) };
                 // The routes belong to the pod, so they remain after a restart of the container.
@@ -191,6 +242,19 @@ impl NodeTask<'_> {
                 count => ActionState::Done(format!("resumed processes: {count}")),
             }),
             HelperAction::Signal { .. } => Ok(ActionState::Done("nothing to revert".into())),
+            // Both end with the helper that has injected them.
+            HelperAction::Shape(_) => match self.has_queue()? {
+                None => Ok(ActionState::TargetMissing),
+                Some(false) => Ok(ActionState::Done("the queue was removed".into())),
+                Some(true) => Err(io::Error::other("the queue still exists")),
+            },
+            HelperAction::Pressure(_) => match list_processes(self.proc, self.container())?[..] {
+                [] => Ok(ActionState::TargetMissing),
+                ref pids if pids.iter().any(|pid| is_stressor(self.proc, *pid)) => {
+                    Err(io::Error::other("the stressor still runs"))
+                }
+                _ => Ok(ActionState::Done("the stressor has ended".into())),
+            },
             HelperAction::Cut { .. } | HelperAction::Dns { .. } => {
                 let Some(network) = open_pod_network(self.proc, self.pod)? else {
                     return Ok(ActionState::TargetMissing);
@@ -210,8 +274,8 @@ impl NodeTask<'_> {
     /// Returns the live processes of the container, or of the pod if the fault changes its network.
     pub(super) fn processes(&self) -> io::Result<Vec<u32>> {
         let scope = match self.action {
-            HelperAction::Pause | HelperAction::Signal { .. } => self.container(),
-            HelperAction::Cut { .. } | HelperAction::Dns { .. } => ProcessScope::Pod(self.pod),
+            HelperAction::Pause | HelperAction::Signal { .. } | HelperAction::Pressure(_) => self.container(),
+            HelperAction::Cut { .. } | HelperAction::Dns { .. } | HelperAction::Shape(_) => ProcessScope::Pod(self.pod),
         };
         let mut pids = list_processes(self.proc, scope)?;
         pids.retain(|pid| process_state(self.proc, *pid).is_some_and(|state| !signals::has_ended(state)));
@@ -230,7 +294,9 @@ impl NodeTask<'_> {
             // A network plugin can replace the address of the server before the packet is routed.
             HelperAction::Dns { servers } if servers.is_empty() => (routes(&[], true, &[]), Some(dns::PORT)),
             HelperAction::Dns { servers } => (routes(servers, false, &[]), None),
-            HelperAction::Pause | HelperAction::Signal { .. } => (routes(&[], false, &[]), None),
+            HelperAction::Pause | HelperAction::Signal { .. } | HelperAction::Shape(_) | HelperAction::Pressure(_) => {
+                (routes(&[], false, &[]), None)
+            }
         };
         Blockade { routes, port }
     }

@@ -1,4 +1,4 @@
-//! The few DNS messages that a helper needs to check the effect of its fault.
+//! The few DNS messages that a helper needs to find its peers, and to check the effect of its fault.
 
 use std::{fmt::Write, net::IpAddr};
 
@@ -6,6 +6,7 @@ pub(super) const PORT: u16 = 53;
 
 /// Types of records.
 const ADDRESS: u8 = 1;
+const ADDRESS_V6: u8 = 28;
 const POINTER: u8 = 12;
 const HEADER_BYTES: usize = 12;
 
@@ -23,6 +24,29 @@ fn query(name: &str, type_: u8) -> Vec<u8> {
 /// Returns a query that the DNS server of a cluster answers without asking another server.
 pub(super) fn lookup() -> Vec<u8> {
     query("kubernetes.default.svc.cluster.local", ADDRESS)
+}
+
+/// Returns the queries for the addresses of a name, of both versions of IP.
+pub(super) fn address_queries(name: &str) -> [Vec<u8>; 2] {
+    [ADDRESS, ADDRESS_V6].map(|type_| query(name, type_))
+}
+
+/// Returns the addresses in a response.
+pub(super) fn addresses(response: &[u8]) -> Vec<IpAddr> {
+    let count = response.get(7).copied().unwrap_or(0);
+    let mut rest =
+        response.get(HEADER_BYTES..).and_then(read_name).and_then(|(_, rest)| rest.get(4..)).unwrap_or_default();
+    let read_record = |_| {
+        let (head, data) = read_name(rest)?.1.split_first_chunk::<10>()?;
+        let (data, next) = data.split_at_checked(u16::from_be_bytes([head[8], head[9]]).into())?;
+        rest = next;
+        Some(match head[..2] {
+            [0, ADDRESS] => <[u8; 4]>::try_from(data).ok().map(IpAddr::from),
+            [0, ADDRESS_V6] => <[u8; 16]>::try_from(data).ok().map(IpAddr::from),
+            _ => None,
+        })
+    };
+    (0..count).map_while(read_record).flatten().collect()
 }
 
 /// Returns the query for the name of an address.

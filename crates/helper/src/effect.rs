@@ -109,7 +109,9 @@ async fn connect(destination: SocketAddr) -> io::Result<UdpSocket> {
 }
 
 /// Sends each packet to its destination, and returns the responses.
-async fn exchange_all(packets: impl Iterator<Item = (SocketAddr, Vec<u8>)>) -> Vec<(IpAddr, io::Result<Vec<u8>>)> {
+pub(super) async fn exchange_all(
+    packets: impl Iterator<Item = (SocketAddr, Vec<u8>)>,
+) -> Vec<(IpAddr, io::Result<Vec<u8>>)> {
     let exchange = |(destination, packet): (SocketAddr, Vec<u8>)| async move {
         let response = async {
             let (socket, mut response) = (connect(destination).await?, [0; 512]);

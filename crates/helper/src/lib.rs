@@ -1,5 +1,5 @@
-//! Programs of the operator's image that run in other pods. The node helper pauses the processes of a container, sends signals to them, or
-//! blocks the traffic of a pod. [`artifacts`] prints the files of a step. The programs in [`ephemeral`] run inside of a pod. The workers of loads are in [`soak_load`].
+//! Programs of the operator's image that run in other pods. The node helper pauses the processes of a container, sends signals to them, uses up
+//! its limits, or blocks or slows the traffic of a pod. [`artifacts`] prints the files of a step. The programs in [`ephemeral`] run inside of a pod. The workers of loads are in [`soak_load`].
 //!
 //! These programs are part of the operator's binary, so that one image is enough. The node helper does not use the Kubernetes API: its
 //! arguments name a container, an action and a deadline. The helper reverts its fault even if the operator is down, and succeeds only after
@@ -9,6 +9,7 @@
 
 mod action;
 pub mod artifacts;
+mod background;
 mod canary;
 mod dns;
 mod effect;
@@ -17,23 +18,45 @@ mod lifecycle;
 mod network;
 mod partition;
 mod prefix;
+mod pressure;
 mod process_scope;
 mod resolv;
+mod shape;
 mod signals;
 mod stress;
 
-use std::{path::PathBuf, process::ExitCode};
+use std::{fs::File, io::Write, path::PathBuf, process::ExitCode};
 
 use chrono::{DateTime, Utc};
 use clap::{Args, Subcommand, ValueEnum};
 
+use soak_api::status::injection::FaultFigures;
+
 pub use action::HelperAction;
 pub use canary::Canary;
 pub use prefix::Prefix;
+pub use shape::Peer;
 pub use stress::Stress;
 
 /// Path of the binary in the operator's image.
 pub const PROGRAM: &str = "/soak-operator";
+
+/// File whose content becomes the message in the status of the container.
+const TERMINATION_LOG: &str = "/dev/termination-log";
+
+/// Prints a message, and leaves it for the operator. Outside of a container, it is only printed.
+fn leave_message(message: &str) {
+    eprintln!("{message}");
+    _ = File::options()
+        .write(true)
+        .truncate(true)
+        .open(TERMINATION_LOG)
+        .and_then(|mut file| file.write_all(message.as_bytes()));
+}
+
+fn report_figures(figures: &FaultFigures) {
+    leave_message(&serde_json::json!(figures).to_string());
+}
 
 /// Exit code of a helper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,6 +119,12 @@ pub enum Command {
     /// Measure the resources of another container of this pod.
     #[command(hide = true)]
     Inspect(ephemeral::inspect::Inspect),
+    /// Fill a volume.
+    #[command(hide = true)]
+    Fill(ephemeral::Fill),
+    /// Report the user of another container of this pod.
+    #[command(hide = true)]
+    FindUser { container: String },
     /// End the program of another ephemeral container.
     #[command(hide = true)]
     Stop(ephemeral::Stop),
@@ -154,6 +183,8 @@ pub fn main(command: Command) -> ExitCode {
         Command::Stress(stress) => block_on(stress.run()),
         Command::Artifacts(artifacts) => block_on(artifacts.run()),
         Command::Inspect(inspect) => block_on(inspect.run()),
+        Command::Fill(fill) => block_on(fill.run()),
+        Command::FindUser { container } => ephemeral::report_user(&container).into(),
         Command::Stop(stop) => stop.run().into(),
         Command::Load { config } => soak_load::main(&config),
         Command::Install { path } => soak_load::install(&path),

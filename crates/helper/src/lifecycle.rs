@@ -6,13 +6,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chrono::Utc;
+use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::json;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::{
     ExitStatus, HelperMode, NodeHelper,
     action::{ActionState, NodeTask},
+    leave_message, report_figures,
 };
 
 /// Interval of checks whether the fault has ended. A short interval limits the error if the clock is changed.
@@ -23,6 +24,8 @@ const POLLS_PER_CHECK: u32 = 5;
 const CONFIRMATION_TIME: Duration = Duration::from_secs(2);
 /// Maximum time to revert the fault of another helper.
 const REVERT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time that the injection of a fault can take. A frozen helper exceeds the duration by up to this time.
+const START_TIME: Duration = Duration::from_secs(1);
 /// File that tells the readiness probe that the fault has an effect. The pod has no other writable directory.
 const VERIFIED_FILE: &str = "/dev/shm/verified";
 
@@ -32,7 +35,10 @@ fn print_json(value: &serde_json::Value) {
 
 pub(super) async fn run(helper: &NodeHelper) -> ExitStatus {
     let NodeHelper { act: mode, pod, container, key, action, .. } = helper;
-    let task = NodeTask { proc: Path::new("/proc"), pod, container, key, action };
+    let duration = helper.duration_ms.map(|milliseconds| Duration::from_millis(milliseconds) + START_TIME);
+    let planned = duration.and_then(|it| Utc::now().checked_add_signed(TimeDelta::from_std(it).ok()?));
+    let until = planned.into_iter().chain(helper.until).min().unwrap_or(DateTime::<Utc>::MAX_UTC);
+    let task = NodeTask { proc: Path::new("/proc"), pod, container, key, action, until, background: None.into() };
     match mode {
         HelperMode::Make => inject(helper, &task).await,
         HelperMode::Check if !Path::new(VERIFIED_FILE).exists() => ExitStatus::Failure,
@@ -71,8 +77,7 @@ async fn inject(helper: &NodeHelper, task: &NodeTask<'_>) -> ExitStatus {
         Ok(ActionState::Done(message)) => print_json(&json!({"injected": true, "message": message})),
         Err(error) => {
             let status = revert(task, Some(REVERT_TIMEOUT)).await;
-            // The message of the injection quotes the end of the log.
-            eprintln!("{error}");
+            leave_message(&error.to_string());
             return match status {
                 ExitStatus::Success => ExitStatus::NotStarted,
                 status => status,
@@ -143,6 +148,10 @@ async fn wait_for_end(
 async fn revert(task: &NodeTask<'_>, limit: Option<Duration>) -> ExitStatus {
     let started = Instant::now();
     let mut is_logged = false;
+    match task.stop_background() {
+        Ok(figures) => figures.iter().for_each(report_figures),
+        Err(error) => eprintln!("{error}"),
+    }
     loop {
         match task.revert() {
             Ok(ActionState::Done(message)) => {

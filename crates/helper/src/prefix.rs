@@ -31,6 +31,12 @@ impl Prefix {
     }
 }
 
+impl From<IpAddr> for Prefix {
+    fn from(address: IpAddr) -> Self {
+        Self { address, length: IpNet::from(address).prefix_len() }
+    }
+}
+
 impl FromStr for Prefix {
     type Err = String;
 

@@ -74,6 +74,11 @@ pub(super) fn parent_process(proc: &Path, pid: u32) -> Option<u32> {
     stat_field(proc, pid, 1)
 }
 
+/// Returns the time at which a process has started, in ticks since the start of the node.
+pub(super) fn start_time(proc: &Path, pid: u32) -> Option<u64> {
+    stat_field(proc, pid, 19)
+}
+
 /// Returns a field of `/proc/PID/stat`. The index 0 is the first field after the process name.
 fn stat_field<T: FromStr>(proc: &Path, pid: u32, index: usize) -> Option<T> {
     let text = soak_api::limits::text(fs::read(proc.join(pid.to_string()).join("stat")).ok()?);

@@ -1,4 +1,4 @@
-//! Reads the DNS servers of a container.
+//! Reads the DNS servers of a container, and resolves names as the container does.
 
 use std::{
     fs::File,
@@ -9,6 +9,8 @@ use std::{
 };
 
 use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
+
+use super::{dns, effect::exchange_all};
 
 /// Maximum number of bytes that are read from a container's `/etc/resolv.conf`.
 const MAX_BYTES: u64 = 65_536;
@@ -45,6 +47,62 @@ fn read_file(root: &Path, path: &str) -> io::Result<String> {
         File::open(format!("/proc/self/fd/{}", file.as_raw_fd()))?.take(MAX_BYTES).read_to_string(&mut text)?;
     }
     Ok(text)
+}
+
+/// Settings with which a container resolves names.
+#[derive(Debug, Default)]
+pub(super) struct Resolver {
+    /// Content of `/etc/resolv.conf`.
+    settings: String,
+    /// Content of `/etc/hosts`.
+    hosts: String,
+}
+
+impl Resolver {
+    pub(super) fn read(proc: &Path, pid: u32) -> Self {
+        let read = |path| read_file(&proc.join(pid.to_string()).join("root"), path).unwrap_or_default();
+        Self { settings: read("etc/resolv.conf"), hosts: read("etc/hosts") }
+    }
+
+    /// Returns the addresses of a name, from the network of this thread.
+    pub(super) async fn resolve(&self, name: &str) -> io::Result<Vec<IpAddr>> {
+        let lines = self.hosts.lines().map(|line| line.split('#').next().unwrap_or_default().split_whitespace());
+        let listed: Vec<IpAddr> =
+            lines.filter_map(|mut words| words.next()?.parse().ok().filter(|_| words.any(|it| it == name))).collect();
+        if !listed.is_empty() {
+            return Ok(listed);
+        }
+        let servers = parse_servers(&self.settings);
+        for candidate in self.candidates(name) {
+            let queries = servers
+                .iter()
+                .take(3)
+                .flat_map(|server| dns::address_queries(&candidate).map(|query| ((*server, dns::PORT).into(), query)));
+            let responses = exchange_all(queries).await.into_iter().filter_map(|(_, response)| response.ok());
+            let found: Vec<IpAddr> = responses.flat_map(|response| dns::addresses(&response)).collect();
+            if !found.is_empty() {
+                return Ok(found);
+            }
+        }
+        Err(io::Error::other(format!(
+            "the target can't resolve {name}; correct network.peerHosts, or use network.addresses"
+        )))
+    }
+
+    /// Returns the full names that a name can stand for, in the order in which the C library tries them.
+    fn candidates(&self, name: &str) -> Vec<String> {
+        if let Some(absolute) = name.strip_suffix('.') {
+            return vec![absolute.into()];
+        }
+        let words = |option: &'static str| {
+            self.settings.lines().filter_map(move |line| line.strip_prefix(option)).flat_map(str::split_whitespace)
+        };
+        let dots = words("options ").find_map(|option| option.strip_prefix("ndots:")?.parse().ok()).unwrap_or(1);
+        let mut all: Vec<String> =
+            words("search ").take(8).map(|domain| format!("{name}.{}", domain.trim_end_matches('.'))).collect();
+        all.insert(if name.matches('.').count() >= dots { 0 } else { all.len() }, name.into());
+        all
+    }
 }
 
 /// Returns the DNS servers that a process uses.

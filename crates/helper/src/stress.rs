@@ -35,6 +35,9 @@ pub struct Stress {
     /// Time at which to stop.
     #[arg(long)]
     pub until: Option<DateTime<Utc>>,
+    /// Whether to start after a line on the standard input, and to exit when that input ends.
+    #[arg(long)]
+    pub supervised: bool,
 }
 
 impl Stress {
@@ -48,6 +51,15 @@ impl Stress {
                     return ExitStatus::NotStarted;
                 }
             };
+        if self.supervised {
+            if !io::stdin().read_line(&mut String::new()).is_ok_and(|length| length > 0) {
+                return ExitStatus::NotStarted;
+            }
+            thread::spawn(|| {
+                _ = io::copy(&mut io::stdin(), &mut io::sink());
+                std::process::exit(0)
+            });
+        }
         for _ in 0..self.cpu_workers {
             thread::spawn(compute);
         }

@@ -1,8 +1,15 @@
 target: {selector: {matchLabels: {app: shop}}}
 network:
   mode: Node
-  peerSelector: {matchLabels: {app: db}}         # without peerSelector and addresses: all addresses
+  peerSelector: {matchLabels: {app: db}}         # without any peers: all addresses
   peerCount: 1
+  peerService: {name: cache, namespace: shop}
+  peerHosts: [payments.example.com]
   addresses: [10.96.0.20]
-  # except: [192.168.0.10]                       # if all addresses are blocked
+  # except: [192.168.0.10]                       # if all addresses are affected
+  ports: [443, 5432, 6379]
+  delay: 200ms                                   # without these four: all packets are dropped
+  jitter: 20ms
+  loss: 1%
+  bandwidth: 8Mbit
 duration: 1m

@@ -3,4 +3,6 @@
 mod effect;
 pub mod fixture;
 pub mod node;
+mod pressure;
+mod slow_network;
 mod toxiproxy;

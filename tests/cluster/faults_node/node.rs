@@ -38,7 +38,14 @@ fn exec(fixture: &Fixture, pod: &str, script: &str) {
     assert!(kubectl.status().unwrap().success());
 }
 
-fn command_line(pid: u32) -> String {
+/// Sends a signal to the processes of a pod whose command line contains a word.
+pub fn signal(uid: &str, word: &str, signal: &str) {
+    let pids: Vec<_> = processes(uid).into_iter().filter(|pid| command_line(*pid).contains(word)).collect();
+    assert!(!pids.is_empty(), "no process has {word} in its command line");
+    Command::new("kill").arg(signal).args(pids.iter().map(u32::to_string)).status().unwrap();
+}
+
+pub fn command_line(pid: u32) -> String {
     fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default().replace('\0', " ")
 }
 
@@ -279,9 +286,7 @@ async fn fault_of_killed_helper_is_reverted_by_new_helper() {
     let helper = fixture.helpers.pods().get(&fixture.helper_pods(&injection).await[0]).await.unwrap();
     let (name, uid) = (helper.name_any(), helper.uid().unwrap());
     // The helper can't clean up, as when the kernel kills it because of its memory limit.
-    for pid in processes(&uid).into_iter().filter(|pid| command_line(*pid).contains("node-helper")) {
-        Command::new("kill").args(["-KILL", &pid.to_string()]).status().unwrap();
-    }
+    signal(&uid, "node-helper", "-KILL");
     // The operator can delete the pod before this test observes its end.
     wait_for("the end of the helper", || async {
         let helper = fixture.helpers.pods().get_opt(&name).await.ok()?;

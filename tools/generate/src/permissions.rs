@@ -47,7 +47,9 @@ fn objects(rule: &Rule, resource: Option<Resource>, subject: &str) -> String {
     let named =
         |resource: Resource| format!("`{}`", [resource.plural, rule.subresource].join("/").trim_end_matches('/'));
     let objects = match (rule.on, resource) {
-        (On::Object | On::Targets | On::Kind, Some(resource)) | (On::Other(resource), _) => named(resource),
+        (On::Object | On::Targets | On::Kind, Some(resource)) | (On::Other(resource) | On::Peers(resource), _) => {
+            named(resource)
+        }
         (On::Object | On::Targets | On::Kind, None) if rule.subresource.is_empty() => {
             format!("the kind of the {subject}")
         }
@@ -79,6 +81,9 @@ const fn condition(when: When) -> &'static str {
         When::Restores => "With `restore`, ",
         When::RollsStatefulSet => "For the pod template of a StatefulSet, ",
         When::ListsPeers => "With `peerSelector` or the mode `NetworkPolicy`, ",
+        When::HasPeerService => "With `peerService`, in its namespace, ",
+        When::InContainer => "With the scope `Container`, ",
+        When::OnNode => "With the scope `Node`, ",
         When::UsesHelper => "In the default mode, ",
         When::UsesPolicy => "With the mode `NetworkPolicy`, ",
         When::Drains => "With `drain`, ",

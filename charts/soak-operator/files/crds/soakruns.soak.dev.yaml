@@ -2040,7 +2040,7 @@ spec:
                           description: Largest allowed value, in the same format as `min`.
                           x-kubernetes-preserve-unknown-fields: true
                         metric:
-                          description: 'Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`, or `steps.NAME/*.outputs.OUTPUT` for those of all steps of a parallel group or of `forEach` together. Samples of a monitor: `monitors.NAME`, and for `podUsage` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`. Outcomes of requests: `loads.NAME` or `loads.NAME.requests.REQUEST`, and with `.latency` their latencies. With `.rate` or `.failureRate`, one value per cycle.'
+                          description: 'Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`, or `steps.NAME/*.outputs.OUTPUT` for those of all steps of a parallel group or of `forEach` together. Samples of a monitor: `monitors.NAME`, and for `podUsage` and `podLeaks` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`. Outcomes of requests: `loads.NAME` or `loads.NAME.requests.REQUEST`, and with `.latency` their latencies. With `.rate` or `.failureRate`, one value per cycle.'
                           maxLength: 200
                           minLength: 1
                           type: string
@@ -3133,7 +3133,7 @@ spec:
                             - Critical
                             type: string
                           when:
-                            description: CEL condition under which the alert fires. It can read the sample as `value`, and the data of the monitor as `object` (`resource`), `pod` (`podHealth`), `usage` (`podUsage`), `log` (`podLogs`), `labels` (`promql`) or `response` (`http`).
+                            description: CEL condition under which the alert fires. It can read the sample as `value`, and the data of the monitor as `object` (`resource`), `pod` (`podHealth`), `usage` (`podUsage`), `resources` (`podLeaks`), `log` (`podLogs`), `labels` (`promql`) or `response` (`http`).
                             maxLength: 4096
                             minLength: 1
                             type: string
@@ -3147,7 +3147,7 @@ spec:
                       - name
                       x-kubernetes-list-type: map
                     cluster:
-                      description: Role or cluster that is monitored. Only for `resource`, `podHealth`, `podUsage`, `podLogs` and `http.service`. Defaults to the operator's cluster.
+                      description: Role or cluster that is monitored. Only for `resource`, `podHealth`, `podUsage`, `podLeaks`, `podLogs` and `http.service`. Defaults to the operator's cluster.
                       maxLength: 40
                       nullable: true
                       type: string
@@ -3396,7 +3396,7 @@ spec:
                           type: string
                       type: object
                     interval:
-                      description: Interval between two samples, at least 1s. Defaults to 15s.
+                      description: Interval between two samples, at least 1s. Defaults to 15s, and to 5s for `podLeaks`.
                       maxLength: 32
                       nullable: true
                       type: string
@@ -3437,6 +3437,106 @@ spec:
                           type: string
                         selector:
                           description: Label selector for the pods. Defaults to all pods.
+                          properties:
+                            matchExpressions:
+                              description: Requirements that the labels of the objects must meet.
+                              items:
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 1024
+                                    type: string
+                                  operator:
+                                    description: How the label is compared with the values.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values for `In` and `NotIn`.
+                                    items:
+                                      maxLength: 1024
+                                      type: string
+                                    maxItems: 32
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 32
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 1024
+                                type: string
+                              description: Labels that the objects must have.
+                              maxProperties: 32
+                              type: object
+                          type: object
+                      type: object
+                    podLeaks:
+                      description: Pods in which an ephemeral container measures memory, heap, goroutines, threads, descriptors, sockets and processes. The check `NAME/leaks` fails the run if one of them keeps growing, and names the function, class or file.
+                      nullable: true
+                      properties:
+                        container:
+                          description: Name of the container that is inspected. Defaults to the one that `kubectl exec` would choose, but no proxy of a service mesh.
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        forceCollections:
+                          description: Whether to force garbage collections, which pause the program. The heap of a JVM or of Node.js can't be measured without them. Requires the label that allows injections in the namespace. Defaults to true.
+                          nullable: true
+                          type: boolean
+                        gauges:
+                          description: Prometheus metrics of the program that must not keep growing either.
+                          nullable: true
+                          properties:
+                            names:
+                              description: Names of up to 4 gauges. The time series of each one are added up.
+                              items:
+                                maxLength: 100
+                                minLength: 1
+                                type: string
+                              maxItems: 4
+                              minItems: 1
+                              type: array
+                            path:
+                              description: Path of the metrics. Defaults to `/metrics`.
+                              maxLength: 256
+                              nullable: true
+                              type: string
+                            port:
+                              description: Port of the pod.
+                              maximum: 65535.0
+                              minimum: 1.0
+                              type: integer
+                          required:
+                          - names
+                          - port
+                          type: object
+                        ignore:
+                          description: Growth that is expected, such as that of a cache. Each item is a resource, such as `memory`, or a part of the name of a function, a class, a file or a peer.
+                          items:
+                            maxLength: 160
+                            minLength: 1
+                            type: string
+                          maxItems: 16
+                          type: array
+                        namespace:
+                          description: Namespace of the pods. Defaults to the namespace of the run.
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        pprofPort:
+                          description: Port that serves `/debug/pprof` with HTTP. Defaults to any port of a Go program that does.
+                          maximum: 65535.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        selector:
+                          description: Label selector for the pods, of which up to 12 are inspected. Defaults to all pods that no run has created.
                           properties:
                             matchExpressions:
                               description: Requirements that the labels of the objects must meet.
@@ -3907,7 +4007,7 @@ spec:
                       nullable: true
                       type: string
                     value:
-                      description: 'CEL expression for the sample, which must be a number or a boolean. The default depends on the source: 1 for each object, the number of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`), its new matching lines (`podLogs`), the value of a time series, or the response time in milliseconds.'
+                      description: 'CEL expression for the sample, which must be a number or a boolean. The default depends on the source: 1 for each object, the number of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`, `podLeaks`), its new matching lines (`podLogs`), the value of a time series, or the response time in milliseconds.'
                       maxLength: 4096
                       minLength: 1
                       nullable: true

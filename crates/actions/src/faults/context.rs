@@ -79,6 +79,8 @@ pub struct InjectionLimits {
     pub max_percent: usize,
     /// Maximum number of injections that are active at the same time.
     pub max_active: usize,
+    /// Maximum number of bytes that a fault uses in a volume or in the memory of a container.
+    pub max_bytes: u64,
 }
 
 impl Default for InjectionLimits {
@@ -90,6 +92,7 @@ impl Default for InjectionLimits {
             max_targets: MAX_TARGETS,
             max_percent: 100,
             max_active: 64,
+            max_bytes: 100 << 30,
         }
     }
 }

@@ -177,6 +177,7 @@ pub async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
         RevertAction::Created(object) => revert::created::inject(ctx, entry, object).await,
         RevertAction::Toxic(toxic_ref) => revert::toxic::inject(ctx, toxic_ref).await,
         RevertAction::Helper(task) => revert::helper::inject(ctx, entry, task).await,
+        RevertAction::Fill(task) => revert::fill::inject(ctx, entry, task).await,
     }
 }
 
@@ -194,6 +195,7 @@ pub async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<Entry
         RevertAction::Nothing => return None,
         RevertAction::Toxic(toxic_ref) => return revert::toxic::check(ctx, toxic_ref).await,
         RevertAction::Helper(task) => return revert::helper::check(ctx, entry, task).await,
+        RevertAction::Fill(task) => (&entry.target, revert::fill::check(ctx, entry, task).await),
         RevertAction::Fields { fields, .. } => (&entry.target, revert::fields::check(ctx, entry, fields).await),
         RevertAction::Restore { .. } => (&entry.target, revert::restore::check(ctx, entry).await),
         RevertAction::Created(created) => (&created.object, revert::created::check(ctx, entry, created).await),
@@ -223,6 +225,7 @@ pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
         RevertAction::Created(object) => revert::created::revert(ctx, object).await,
         RevertAction::Toxic(toxic_ref) => revert::toxic::revert(ctx, entry, toxic_ref).await,
         RevertAction::Helper(task) => revert::helper::revert(ctx, entry, task).await,
+        RevertAction::Fill(task) => revert::fill::revert(ctx, entry, task).await,
     }
 }
 

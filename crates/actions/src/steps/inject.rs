@@ -67,8 +67,15 @@ fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
         None => outputs::finish_with(ctx, "object", object),
     };
     result.outputs.extend(standard_outputs(&status));
-    if expects_effect {
-        result.outputs.insert(InjectStep::HAD_EFFECT.into(), OutputValue::Bool(status.effect_observed_at.is_some()));
+    let figures = status.figures();
+    result.outputs.extend(
+        figures
+            .outputs()
+            .map(|(name, value)| (name.into(), OutputValue::Integer(value.try_into().unwrap_or(i64::MAX)))),
+    );
+    if expects_effect || figures.packets.is_some() {
+        let had_effect = (!expects_effect || status.effect_observed_at.is_some()) && !status.saw_no_packet();
+        result.outputs.insert(InjectStep::HAD_EFFECT.into(), OutputValue::Bool(had_effect));
     }
     result.running_at = status.injected_at;
     result.skipped = status.injected_at.is_none().then(|| Box::new((status.reason, status.message)));

@@ -242,7 +242,7 @@ impl Inspection {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct LeakEvidence {
-    /// Resource that leaks or may leak, such as `heap`. Unset if there is none.
+    /// Resource that leaks or may leak, such as `heap`. Unset if the check succeeds.
     pub resource: Option<Quantity>,
     /// Function, class, file or peer that holds the growing part.
     pub site: Option<String>,

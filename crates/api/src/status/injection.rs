@@ -182,6 +182,72 @@ pub struct HelperTask {
     pub one_shot: bool,
 }
 
+/// Task of an ephemeral container that fills a volume of its pod.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FillTask {
+    /// Name of the ephemeral container.
+    pub name: String,
+    /// Name of the container whose user it has.
+    pub container: String,
+    /// Name of the volume.
+    pub volume: String,
+    /// Command-line arguments that say how full the volume becomes.
+    pub arguments: Vec<String>,
+}
+
+/// Figures that a helper reports at its end.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct FaultFigures {
+    /// Number of packets that a `network` fault has seen. Without any, the fault had no effect.
+    pub packets: Option<u64>,
+    /// Number of these packets that were delayed.
+    pub packets_delayed: Option<u64>,
+    /// Number of these packets that were dropped.
+    pub packets_dropped: Option<u64>,
+    /// Number of bytes that a `volumeFill` fault has used.
+    pub filled_bytes: Option<u64>,
+    /// Number of processes of the target that the kernel has killed for lack of memory during a `stress` fault.
+    pub target_kills: Option<u64>,
+    /// Number of times that the kernel has killed the process of the fault instead.
+    pub stressor_kills: Option<u64>,
+}
+
+impl FaultFigures {
+    /// Name of the output with [`target_kills`](Self::target_kills).
+    pub const TARGET_KILLS: &str = "targetKills";
+    /// Name of the output with [`stressor_kills`](Self::stressor_kills).
+    pub const STRESSOR_KILLS: &str = "stressorKills";
+
+    /// Names of the outputs that add up if a fault is repeated.
+    pub const COUNTS: [&str; 5] =
+        ["packets", "packetsDelayed", "packetsDropped", Self::TARGET_KILLS, Self::STRESSOR_KILLS];
+
+    /// Returns the figures that are set, with the names of their outputs.
+    pub fn outputs(self) -> impl Iterator<Item = (&'static str, u64)> {
+        let Self { packets, packets_delayed, packets_dropped, filled_bytes, target_kills, stressor_kills } = self;
+        let counts =
+            Self::COUNTS.into_iter().zip([packets, packets_delayed, packets_dropped, target_kills, stressor_kills]);
+        let all = counts.chain([("filledBytes", filled_bytes)]);
+        all.filter_map(|(name, value)| Some((name, value?)))
+    }
+
+    fn add(self, other: Self) -> Self {
+        let sum =
+            |field: fn(&Self) -> Option<u64>| [&self, &other].into_iter().filter_map(field).reduce(u64::saturating_add);
+        Self {
+            packets: sum(|it| it.packets),
+            packets_delayed: sum(|it| it.packets_delayed),
+            packets_dropped: sum(|it| it.packets_dropped),
+            filled_bytes: sum(|it| it.filled_bytes),
+            target_kills: sum(|it| it.target_kills),
+            stressor_kills: sum(|it| it.stressor_kills),
+        }
+    }
+}
+
 /// Action that reverts a fault on a target.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "PascalCase", rename_all_fields = "camelCase")]
@@ -211,6 +277,8 @@ pub enum RevertAction {
     Toxic(ToxicRef),
     /// Let the helper on the node revert its changes.
     Helper(HelperTask),
+    /// End the ephemeral container that fills a volume.
+    Fill(FillTask),
 }
 
 impl RevertAction {
@@ -273,6 +341,8 @@ pub struct JournalEntry {
     /// Whether the entry is no part of the fault, but tests before the fault that the cluster enforces NetworkPolicies.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_canary: bool,
+    /// Figures of the helper. Unset if the fault has none, or if its helper was lost.
+    pub figures: Option<FaultFigures>,
 }
 
 fn anything(_: &mut SchemaGenerator) -> Schema {
@@ -353,4 +423,16 @@ pub struct FailureInjectionStatus {
     /// Error that caused the injection to fail. If the injection was aborted before it started, the error that blocked its start.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub failure_message: String,
+}
+
+impl FailureInjectionStatus {
+    /// Returns the sums of the figures of all targets.
+    pub fn figures(&self) -> FaultFigures {
+        self.journal.iter().filter_map(|entry| entry.figures).fold(FaultFigures::default(), FaultFigures::add)
+    }
+
+    /// Returns whether the helpers of all targets have reported that no packet came from the peers.
+    pub fn saw_no_packet(&self) -> bool {
+        self.figures().packets == Some(0) && self.journal.iter().all(|entry| entry.figures.is_some())
+    }
 }

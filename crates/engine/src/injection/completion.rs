@@ -159,6 +159,10 @@ impl InjectionMachine<'_> {
                 Reason::NoEffect,
                 "The fault has ended, but the operator never found the condition in spec.effect true",
             ),
+            Reason::None if self.status.saw_no_packet() => (
+                Reason::NoEffect,
+                "The fault has ended, but the target received no packet from the peers; check the peers and their ports",
+            ),
             Reason::None if has_recovery => (Reason::Recovered, "The fault has ended and the system is healthy"),
             Reason::None => (Reason::Recovered, "The fault has ended"),
             Reason::Aborted => (Reason::Aborted, "The injection was aborted"),
@@ -173,7 +177,7 @@ impl InjectionMachine<'_> {
             _ => " and the fault was reverted",
         };
         let unrestored = self.describe_unrestored();
-        let message = format!("{message}{reverted}{unrestored}{unknown_time}");
+        let message = format!("{message}{reverted}{unrestored}{unknown_time}{}", self.describe_kills());
         self.finish(InjectionPhase::Recovered, reason, &message);
     }
 

@@ -87,6 +87,17 @@ impl InjectionMachine<'_> {
         }
     }
 
+    /// Returns the end of a message about the processes that the kernel has killed for lack of memory.
+    pub(super) fn describe_kills(&self) -> &'static str {
+        let figures = self.status.figures();
+        match (figures.target_kills > Some(0), figures.stressor_kills > Some(0)) {
+            (true, true) => "; the kernel killed the target and the stressor for lack of memory",
+            (true, false) => "; the kernel killed the target for lack of memory",
+            (false, true) => "; the kernel killed the stressor for lack of memory, but not the target",
+            (false, false) => "",
+        }
+    }
+
     /// Returns the end of a message about a target that the operator has not restored.
     pub(super) fn describe_unrestored(&self) -> String {
         let is_unrestored =

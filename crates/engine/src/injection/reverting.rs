@@ -28,7 +28,7 @@ fn proves_injection(revert: &RevertAction, result: EntryState) -> bool {
         // which it was injected.
         RevertAction::Created(_) | RevertAction::Nothing => false,
         RevertAction::Restore { .. } => matches!(result, EntryState::Reverted | EntryState::Superseded),
-        RevertAction::Fields { .. } | RevertAction::Helper(_) | RevertAction::Toxic(_) => {
+        RevertAction::Fields { .. } | RevertAction::Helper(_) | RevertAction::Fill(_) | RevertAction::Toxic(_) => {
             result == EntryState::Reverted
         }
     }
@@ -61,7 +61,8 @@ impl InjectionMachine<'_> {
                 (_, Some(EntryObservation::NotInjected { message, .. })) => (EntryState::NotInjected, message.as_str()),
                 (RevertAction::Nothing, _) => (EntryState::Reverted, ""),
                 (_, Some(EntryObservation::Reverted { message })) => (EntryState::Reverted, message.as_str()),
-                (_, Some(EntryObservation::HelperExited { at, has_lost_target })) => {
+                (_, Some(EntryObservation::HelperExited { at, has_lost_target, figures })) => {
+                    entry.figures = *figures;
                     // The clock of the node can be wrong.
                     entry.reverted_at = entry.injected_at.map(|start| start.max(*at).min(now));
                     if *has_lost_target {

@@ -96,7 +96,7 @@ impl Process {
         self.user.run(|| fs::read(self.path(file))).map(soak_api::limits::text)
     }
 
-    /// Returns a soft limit, such as `Max open files`, or `None` if there is none.
+    /// Returns a soft limit, such as `Max open files`, or `None` if it is unlimited.
     pub(super) fn limit(&self, name: &str) -> Option<f64> {
         self.read("limits")
             .ok()?
@@ -114,7 +114,7 @@ impl Process {
     }
 }
 
-pub(super) fn all_pids() -> impl Iterator<Item = u32> {
+fn all_pids() -> impl Iterator<Item = u32> {
     fs::read_dir("/proc").into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
 }
 
@@ -132,14 +132,17 @@ pub(super) fn processes(container: &str) -> Vec<Process> {
     all
 }
 
+/// Returns the first process of a container, or the exit status of a program that can't see it.
+pub(super) fn first_process(container: &str) -> Result<Process, ExitStatus> {
+    let first = processes(container).into_iter().next();
+    first.ok_or_else(|| {
+        super::exit(ExitStatus::TargetMissing, "the container runtime shows no process of the target container")
+    })
+}
+
 /// Returns the first process of a container, or the exit status of a program that can't work on it.
 pub(super) fn attach(container: &str) -> Result<Process, ExitStatus> {
-    let Some(first) = processes(container).into_iter().next() else {
-        return Err(super::exit(
-            ExitStatus::TargetMissing,
-            "the container runtime shows no process of the target container",
-        ));
-    };
+    let first = first_process(container)?;
     let own = User::current();
     if own == first.user || own.uid == 0 && first.user.uid != 0 {
         return Ok(first);

@@ -1,12 +1,14 @@
 //! Key findings of a report, one sentence each.
 
+use std::collections::BTreeMap;
+
 use super::{
     RunRecords, cause,
     document::{BaselineReport, ChangeVerdict, MonitorReport, Report},
     format::{self, has_changed},
     has_succeeded, load_timeline, loads,
 };
-use soak_api::spec::criteria::Statistic;
+use soak_api::{checkpoint::OutputValue, spec::criteria::Statistic, status::injection::FaultFigures};
 
 /// Maximum number of findings of each kind.
 const MAX_FINDINGS: usize = 5;
@@ -20,6 +22,7 @@ pub(super) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
     let (leaks, drifts): (Vec<_>, Vec<_>) = drifts.partition(|(metric, _)| metric.starts_with("monitors."));
     let sentences = |all: Vec<(String, String)>| all.into_iter().map(|(_, sentence)| sentence).take(MAX_FINDINGS);
     found.extend(sentences(leaks).chain(format::missing_faults(report).take(MAX_FINDINGS)));
+    found.extend(kills(run).take(MAX_FINDINGS));
     found.extend(load_timeline::findings(report, run).into_iter().take(MAX_FINDINGS));
     found.extend(loads::findings(report).into_iter().take(MAX_FINDINGS));
     found.extend(report.monitors_without_samples.iter().take(MAX_FINDINGS).map(|name| {
@@ -47,7 +50,24 @@ pub(super) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
     found
 }
 
-/// Returns the metric and the sentence of each drift that is no part of a check's result.
+/// Says for each fault which processes the kernel has killed for lack of memory.
+fn kills(run: &RunRecords) -> impl Iterator<Item = String> {
+    let mut by_step = BTreeMap::<&str, [f64; 2]>::new();
+    for step in
+        run.sections().flat_map(|it| &it.phases).flat_map(|phase| &phase.steps).filter(|step| step.fault().is_some())
+    {
+        let count = |name| step.outputs.get(name).and_then(OutputValue::as_number).unwrap_or(0.0);
+        let [target, stressor] = by_step.entry(&step.name).or_default();
+        (*target, *stressor) =
+            (*target + count(FaultFigures::TARGET_KILLS), *stressor + count(FaultFigures::STRESSOR_KILLS));
+    }
+    by_step.into_iter().filter(|(_, counts)| counts.iter().any(|count| *count > 0.0)).map(|(step, counts)| {
+        let [target, stressor] = counts.map(format::number);
+        format!("During the fault {step}, the kernel killed processes for lack of memory: {target} of the target, and {stressor} of the stressor.")
+    })
+}
+
+/// Returns the metric and the sentence of each drift that no check has reported.
 fn drifts(report: &Report) -> impl Iterator<Item = (String, String)> {
     let usage = report.usage.iter().map(|it| (format!("monitors.{}.{}", it.monitor, it.resource), format::growth(it)));
     let metrics = report.shown_metrics().map(|it| {

@@ -56,6 +56,7 @@ pub fn claims(journal: &[JournalEntry]) -> Vec<Claim> {
                     let name = task.arguments.first().map_or("", String::as_str);
                     vec![on_target(&format!("/helper/{name}"))]
                 }
+                RevertAction::Fill(task) => vec![on_target(&format!("/volumes/{}", task.volume))],
                 RevertAction::Toxic(ToxicRef { url, proxy, toxic }) => {
                     let field = match toxic {
                         None => "/enabled".to_owned(),

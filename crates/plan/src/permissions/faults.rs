@@ -6,7 +6,7 @@ use strum::VariantArray;
 use super::{
     kinds::{self, READ_ZONES, WATCH_HEALTH},
     requirement::{Collector, Objects},
-    rule::{Check, When},
+    rule::{Check, On, When},
 };
 use soak_api::{
     each_fault,
@@ -38,7 +38,11 @@ fn add_fault(collector: &mut Collector<'_>, parent: &Value, target: &Value) {
     };
     for rule in [&READ_ZONES].into_iter().chain(kinds::for_fault(kind)) {
         if applies(rule.when, fault, target) {
-            rule.require(collector, &subject);
+            let peers = fault["peerService"].get("namespace").filter(|_| matches!(rule.on, On::Peers(_)));
+            rule.require(
+                collector,
+                &peers.map_or_else(|| subject.clone(), |namespace| subject.in_namespace(namespace)),
+            );
         }
     }
 }
@@ -64,6 +68,9 @@ fn applies(when: When, fault: &Value, target: &Value) -> bool {
         When::Restores => fault["restore"] == true,
         When::RollsStatefulSet => target["kind"] == "StatefulSet" && fault["patch"].to_string().contains("template"),
         When::ListsPeers => uses_policy || !fault["peerSelector"].is_null(),
+        When::HasPeerService => !fault["peerService"].is_null(),
+        When::InContainer => fault["scope"] == "Container",
+        When::OnNode => fault["scope"] != "Container",
         When::UsesHelper => !uses_policy,
         When::UsesPolicy => uses_policy,
         When::Drains => fault["drain"] == true,

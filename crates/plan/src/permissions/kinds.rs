@@ -104,6 +104,8 @@ pub const fn for_fault(kind: FaultType) -> &'static [Rule] {
                     FIND,
                     READ,
                     rule(LIST, On::Targets).when(When::ListsPeers),
+                    rule(GET, On::Peers(Resource::SERVICE)).when(When::HasPeerService),
+                    rule(LIST, On::Peers(Resource::ENDPOINT_SLICE)).when(When::HasPeerService),
                     EXEC.when(When::UsesHelper),
                     rule(&["create", "get", "list", "delete"], On::Other(Resource::NETWORK_POLICY))
                         .when(When::UsesPolicy),
@@ -115,7 +117,10 @@ pub const fn for_fault(kind: FaultType) -> &'static [Rule] {
             }
         }
         FaultType::Toxiproxy => &[],
-        FaultType::Stress => const { &[FIND, READ, rule(OWN, PODS)] },
+        FaultType::Stress => const { &[FIND, READ, rule(OWN, PODS).when(When::OnNode), EXEC.when(When::InContainer)] },
+        FaultType::VolumeFill => {
+            const { &[FIND, READ, CHANGE.subresource("ephemeralcontainers"), READ.subresource("log").checked(Check::Change)] }
+        }
         FaultType::Node => {
             const {
                 &[

@@ -37,6 +37,8 @@ pub enum On {
     /// All objects of another kind in the same namespace.
     Other(Resource),
     AllNamespaces(Resource),
+    /// All objects of a kind in the namespace of `peerService`.
+    Peers(Resource),
 }
 
 /// Kind that each cluster with the operator serves.
@@ -50,6 +52,9 @@ pub struct Resource {
 impl Resource {
     pub const POD: Self = Self { api_version: "v1", kind: "Pod", plural: "pods" };
     pub const NODE: Self = Self { api_version: "v1", kind: "Node", plural: "nodes" };
+    pub(super) const SERVICE: Self = Self { api_version: "v1", kind: "Service", plural: "services" };
+    pub(super) const ENDPOINT_SLICE: Self =
+        Self { api_version: "discovery.k8s.io/v1", kind: "EndpointSlice", plural: "endpointslices" };
     pub(super) const JOB: Self = Self { api_version: "batch/v1", kind: "Job", plural: "jobs" };
     pub(super) const NETWORK_POLICY: Self =
         Self { api_version: "networking.k8s.io/v1", kind: "NetworkPolicy", plural: "networkpolicies" };
@@ -76,6 +81,9 @@ pub enum When {
     Restores,
     RollsStatefulSet,
     ListsPeers,
+    HasPeerService,
+    InContainer,
+    OnNode,
     UsesHelper,
     UsesPolicy,
     Drains,
@@ -121,7 +129,7 @@ impl Rule {
             On::Object | On::ObjectOrSubresource | On::Targets | On::ServiceProxy => subject.clone(),
             On::Kind => subject.without_name(),
             On::Owners => return,
-            On::Other(resource) => resource.objects().in_namespace(&subject.namespace),
+            On::Other(resource) | On::Peers(resource) => resource.objects().in_namespace(&subject.namespace),
             On::AllNamespaces(resource) => Objects { in_all_namespaces: true, ..resource.objects() },
         };
         if !self.subresource.is_empty() {
@@ -141,7 +149,7 @@ impl Rule {
         let objects = match self.on {
             On::Object | On::ObjectOrSubresource | On::Targets | On::Owners | On::ServiceProxy => object.clone(),
             On::Kind => object.clone().with_name(""),
-            On::Other(resource) => whole(resource, object.namespace.as_deref()),
+            On::Other(resource) | On::Peers(resource) => whole(resource, object.namespace.as_deref()),
             On::AllNamespaces(resource) => whole(resource, None),
         };
         let permission = |verb: &&str| {

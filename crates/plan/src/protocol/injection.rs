@@ -6,7 +6,11 @@ use chrono::{DateTime, Utc};
 
 use crate::{ObjectEvent, protocol::observations::MAX_OBSERVED_MESSAGE};
 use soak_api::{
-    FailureInjection, Reason, checkpoint::StepState, outages::Outages, status::injection::JournalEntry, text,
+    FailureInjection, Reason,
+    checkpoint::StepState,
+    outages::Outages,
+    status::injection::{FaultFigures, JournalEntry},
+    text,
 };
 
 /// Result of [`InjectionEffect::FindTargets`].
@@ -79,11 +83,12 @@ pub enum EntryObservation {
     Reverted {
         message: String,
     },
-    /// A helper on the node has exited, and its fault has ended.
+    /// A helper has exited, and its fault has ended.
     HelperExited {
         at: DateTime<Utc>,
         /// Whether the processes of the target ended before the helper reverted the fault.
         has_lost_target: bool,
+        figures: Option<FaultFigures>,
     },
     /// Another client has changed the target since the fault was injected. That change is kept.
     TargetModified {

@@ -1,4 +1,4 @@
-//! `network`: cuts the connections of pods to other addresses.
+//! `network`: cuts or impairs the connections of pods to their peers.
 
 use std::collections::BTreeSet;
 
@@ -9,6 +9,7 @@ use kube::{
 };
 use serde_json::{Value, json};
 
+use super::peers::behind_service;
 use crate::faults::{
     FaultContext, FaultKind, InjectionError, object_client, parse_selector,
     revert::{helper, network_policy},
@@ -19,6 +20,7 @@ use soak_api::{
     spec::fault::{NetworkFault, PartitionMode},
     status::injection::JournalEntry,
 };
+use soak_helper::Peer;
 use soak_net::cluster::{error::ApiFailure, kinds::uid, object::is_path_segment, pages::Pages};
 
 /// Maximum number of pods that match the peer selector.
@@ -85,6 +87,35 @@ fn helper_arguments(fault: &NetworkFault, peers: &[DynamicObject]) -> Result<Vec
     Ok(arguments)
 }
 
+/// Returns the command-line arguments for a helper that queues packets. `others` are the peers behind a Service.
+fn queue_arguments(
+    fault: &NetworkFault,
+    pods: &[DynamicObject],
+    others: Vec<Peer>,
+) -> Result<Vec<String>, InjectionError> {
+    let everything = ["0.0.0.0/0", "::/0"].map(String::from).into_iter().filter(|_| fault.isolates());
+    let named = parse_ranges("spec.network.addresses", &fault.addresses)?.into_iter().chain(fault.peer_hosts.clone());
+    let hosts = pods.iter().flat_map(addresses).chain(named).chain(everything);
+    let peers: BTreeSet<Peer> = hosts.map(|host| Peer { host, ports: fault.ports.clone() }).chain(others).collect();
+    let mut arguments = vec!["shape".to_owned()];
+    arguments.extend(peers.iter().map(|peer| format!("--peer={peer}")));
+    arguments
+        .extend(parse_ranges("spec.network.except", &fault.except)?.iter().map(|range| format!("--except={range}")));
+    let milliseconds =
+        |name: &str, time: Option<soak_api::Duration>| Some(format!("--{name}-ms={}", time?.as_std().as_millis()));
+    let impairments = [
+        milliseconds("delay", fault.delay),
+        milliseconds("jitter", fault.jitter),
+        fault.loss_share().map(|share| format!("--loss={share}")),
+        fault.bits_per_second().map(|rate| format!("--bits-per-second={rate}")),
+    ];
+    if impairments.iter().all(Option::is_none) {
+        arguments.extend(["--loss=1", "--both-directions"].map(String::from));
+    }
+    arguments.extend(impairments.into_iter().flatten());
+    Ok(arguments)
+}
+
 impl FaultKind for NetworkFault {
     async fn entries(
         &self,
@@ -95,7 +126,16 @@ impl FaultKind for NetworkFault {
         if self.mode == PartitionMode::NetworkPolicy {
             return network_policy::entries(ctx, self, targets, &peers).await;
         }
-        helper::network_entries(ctx, targets, &helper_arguments(self, &peers)?).await
+        if self.queue_field().is_none() {
+            return helper::network_entries(ctx, targets, &helper_arguments(self, &peers)?).await;
+        }
+        let others = match self.peer_service.as_ref().zip(targets.first()) {
+            Some((service, first)) => {
+                behind_service(ctx, service, &object_client(ctx, first).await?.namespace, &self.ports).await?
+            }
+            None => Vec::new(),
+        };
+        helper::network_entries(ctx, targets, &queue_arguments(self, &peers, others)?).await
     }
 }
 

@@ -1,4 +1,4 @@
-//! `stress`: runs a pod on the target's node that uses CPU, memory or disk.
+//! `stress`: runs a pod on the target's node that uses CPU, memory or disk, or lets a helper use up the limits of the target's container.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,12 @@ use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
 use crate::faults::{
-    FaultContext, FaultKind, InjectionError, object_client, object_ref, restricted_pod, revert::created,
+    FaultContext, FaultKind, InjectionError, object_client, object_ref, restricted_pod,
+    revert::{created, helper},
 };
 use soak_api::{
     Reason,
-    spec::fault::{StressFault, bytes},
+    spec::fault::{StressFault, StressScope, bytes},
     status::injection::JournalEntry,
 };
 use soak_expr::parse_quantity;
@@ -31,6 +32,9 @@ impl FaultKind for StressFault {
         ctx: &FaultContext<'_>,
         targets: &[DynamicObject],
     ) -> Result<Vec<JournalEntry>, InjectionError> {
+        if self.scope == Some(StressScope::Container) {
+            return container_entries(self, ctx, targets).await;
+        }
         let image = ctx.settings.helper_image.as_deref().ok_or_else(|| {
             let message = "this fault needs the operator's image; the administrator can set it with --helper-image";
             InjectionError::permanent(Reason::DeniedByPolicy, message)
@@ -78,6 +82,33 @@ impl FaultKind for StressFault {
     }
 }
 
+/// Returns the entries of helpers that use CPU and memory in the containers.
+async fn container_entries(
+    fault: &StressFault,
+    ctx: &FaultContext<'_>,
+    targets: &[DynamicObject],
+) -> Result<Vec<JournalEntry>, InjectionError> {
+    let (memory, max) = (fault.memory.as_deref().and_then(bytes).unwrap_or(0), ctx.settings.limits.max_bytes);
+    if memory > max {
+        let message =
+            format!("stress.memory must be at most {max} bytes; the administrator can raise injections.maxSize");
+        return Err(InjectionError::permanent(Reason::DeniedByPolicy, message));
+    }
+    let arguments = [
+        "pressure".into(),
+        format!("--cpu-workers={}", fault.cpu_workers.unwrap_or(0)),
+        format!("--memory-bytes={memory}"),
+    ];
+    let mut entries = Vec::new();
+    for (index, pod) in targets.iter().enumerate() {
+        let container = fault.container.as_deref();
+        let request =
+            helper::HelperRequest { container, arguments: arguments.to_vec(), one_shot: false, changes_network: false };
+        entries.push(helper::entry(ctx, pod, request, index).await?);
+    }
+    Ok(entries)
+}
+
 /// Returns limits that fit the load, for a quota that requires them. The requests are small, because the node must not refuse the pod.
 fn resources_for_quota(fault: &StressFault) -> Value {
     let smallest = json!({"cpu": "100m", "memory": "32Mi", "ephemeral-storage": "32Mi"});
@@ -108,7 +139,7 @@ fn raise_limits(fault: &StressFault, resources: &Value) -> Option<Value> {
 }
 
 fn pod_manifest(fault: &StressFault, image: &str, node: &str, until: &str) -> Value {
-    let StressFault { cpu_workers, memory, ephemeral_storage } = fault;
+    let StressFault { cpu_workers, memory, ephemeral_storage, scope: _, container: _ } = fault;
     let mut command = vec![PROGRAM.to_owned(), "stress".into(), "--until".into(), until.to_owned()];
     let amount = |quantity: &Option<String>| quantity.as_deref().and_then(bytes);
     for (option, value) in [
@@ -134,7 +165,7 @@ mod tests {
 
     #[test]
     fn default_limits_do_not_reduce_load() {
-        let fault = StressFault { cpu_workers: Some(2), memory: Some("64Mi".into()), ephemeral_storage: None };
+        let fault = StressFault { cpu_workers: Some(2), memory: Some("64Mi".into()), ..StressFault::default() };
         let defaults = json!({"limits": {"cpu": "100m", "memory": "1Gi"}, "requests": {"cpu": "50m"}});
         let raised = raise_limits(&fault, &defaults).unwrap();
         assert_eq!(raised, json!({"limits": {"cpu": "2", "memory": "1Gi"}, "requests": {"cpu": "50m"}}));
@@ -143,8 +174,12 @@ mod tests {
 
     #[test]
     fn stress_command_is_valid_for_operator_binary() {
-        let fault =
-            StressFault { cpu_workers: Some(2), memory: Some("64Mi".into()), ephemeral_storage: Some("10M".into()) };
+        let fault = StressFault {
+            cpu_workers: Some(2),
+            memory: Some("64Mi".into()),
+            ephemeral_storage: Some("10M".into()),
+            ..StressFault::default()
+        };
         let pod = pod_manifest(&fault, "i", "n", "2026-01-01T00:00:00.000Z");
         assert_eq!(violations(&pod["spec"]), [] as [String; 0]);
         let soak_helper::Command::Stress(stress) =

@@ -386,7 +386,11 @@ async fn try_revert(
             HelperPodState::Exited(exit @ (HelperExit::Succeeded | HelperExit::Interrupted | HelperExit::TargetLost)),
         )) => {
             let has_lost_target = matches!(exit, HelperExit::TargetLost);
-            EntryObservation::HelperExited { at: exited_at(pod).unwrap_or_else(clock::now), has_lost_target }
+            EntryObservation::HelperExited {
+                at: exited_at(pod).unwrap_or_else(clock::now),
+                has_lost_target,
+                figures: helper_pod::figures(pod),
+            }
         }
         Some((_, HelperPodState::Exited(HelperExit::TargetMissing))) => {
             EntryObservation::TargetDeleted { message: "the processes no longer exist".into() }

@@ -9,7 +9,7 @@ use super::helper::HelperSettings;
 use crate::faults::InjectionIdentity;
 use soak_api::{
     names::{OPERATOR_FIELD_MANAGER, label},
-    status::injection::HelperTask,
+    status::injection::{FaultFigures, HelperTask},
 };
 use soak_helper::{ExitStatus, PROGRAM};
 
@@ -57,6 +57,10 @@ pub(crate) fn manifest(settings: &HelperSettings, spec: &HelperPodSpec<'_>) -> V
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"memory": "64Mi"}},
     });
+    if task.arguments.first().is_some_and(|action| action == "shape") {
+        // Each packet waits for the helper, so it needs a fair share of a busy node.
+        container["resources"]["requests"]["cpu"] = json!("100m");
+    }
     if *mode == HelperCommand::Inject && !task.one_shot {
         // The pod is ready only while the fault is active.
         container["readinessProbe"] = json!({
@@ -158,6 +162,11 @@ fn container_status(pod: &Pod) -> Option<&ContainerStatus> {
 pub(crate) fn exited_at(pod: &Pod) -> Option<DateTime<Utc>> {
     let state = container_status(pod)?.state.as_ref()?;
     DateTime::from_timestamp(state.terminated.as_ref()?.finished_at.as_ref()?.0.as_second() + 1, 0)
+}
+
+/// Returns the figures that a helper has reported at its end.
+pub(crate) fn figures(pod: &Pod) -> Option<FaultFigures> {
+    serde_json::from_str(container_status(pod)?.state.as_ref()?.terminated.as_ref()?.message.as_deref()?).ok()
 }
 
 /// Returns the time at which a helper injected its fault. Uses the start of the container, because the pod becomes ready a few seconds

@@ -6,6 +6,7 @@ mod canary;
 pub(crate) mod created;
 pub(crate) mod deletion;
 pub(crate) mod fields;
+pub(crate) mod fill;
 pub(crate) mod helper;
 pub(crate) mod helper_pod;
 pub(crate) mod network_policy;

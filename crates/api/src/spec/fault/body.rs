@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     DeleteFault, DnsFault, FaultLifetime, FaultSpec, NetworkFault, NodeFault, PatchFault, PodKillFault, ProcessFault,
-    ResourceFault, ScaleFault, StressFault, ToxiproxyFault,
+    ResourceFault, ScaleFault, StressFault, ToxiproxyFault, VolumeFillFault,
 };
 use crate::{each_fault, fault_kinds};
 

@@ -14,19 +14,21 @@ mod resource;
 mod scale;
 mod stress;
 mod toxiproxy;
+mod volume_fill;
 
 pub use body::{Fault, FaultBody, FaultType};
 pub use delete::DeleteFault;
 pub use dns::DnsFault;
-pub use network::{NetworkFault, PartitionMode};
+pub use network::{NetworkFault, PartitionMode, PeerService};
 pub use node::NodeFault;
 pub use patch::PatchFault;
 pub use pod_kill::PodKillFault;
 pub use process::{ProcessFault, Signal};
 pub use resource::ResourceFault;
 pub use scale::ScaleFault;
-pub use stress::{StressFault, bytes};
+pub use stress::{StressFault, StressScope, bytes};
 pub use toxiproxy::{ToxicStream, ToxiproxyFault};
+pub use volume_fill::VolumeFillFault;
 
 /// Lists all fault kinds: field of [`FaultBody`], name in a manifest, variant of [`Fault`], and struct.
 ///
@@ -45,15 +47,17 @@ macro_rules! fault_kinds {
             patch "patch" Patch(PatchFault);
             /// Fault that pauses the processes of a container or sends them a signal. Requires a helper pod on the node.
             process "process" Process(ProcessFault);
-            /// Fault that cuts pods off from other pods, from IP addresses, or from the whole network. The default mode requires a helper pod on the
-            /// node.
+            /// Fault that cuts pods off from their peers, or that adds delay, loss or a limit of the bandwidth. The default mode requires a
+            /// helper pod on the node.
             network "network" Network(NetworkFault);
             /// Fault that lets the DNS lookups of pods time out. Requires a helper pod on the node.
             dns "dns" Dns(DnsFault);
             /// Fault that adds a toxic to proxies of a Toxiproxy server, or disables the proxies.
             toxiproxy "toxiproxy" Toxiproxy(ToxiproxyFault);
-            /// Fault that uses CPU, memory or disk on the node of a pod.
+            /// Fault that uses CPU, memory or disk on the node of a pod, or within the limits of its container.
             stress "stress" Stress(StressFault);
+            /// Fault that fills a volume of a pod.
+            volume_fill "volumeFill" VolumeFill(VolumeFillFault);
             /// Fault that cordons nodes, and can drain them. Evicted pods are not restored.
             node "node" Node(NodeFault);
             /// Fault that creates an object, such as a Chaos Mesh experiment, and deletes it when the fault ends.

@@ -1,4 +1,4 @@
-//! `network`: cuts pods off from other pods or addresses.
+//! `network`: cuts pods off from their peers, or delays and drops the packets from them.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube::KubeSchema;
@@ -6,7 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{FaultLifetime, FaultSpec};
-use crate::spec::selector;
+use crate::{Duration, spec::selector};
+
+/// Maximum delay, including its jitter.
+const MAX_DELAY: Duration = Duration::from_secs(60);
 
 /// Mechanism that blocks the connections of a pod.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -18,8 +21,21 @@ pub enum PartitionMode {
     NetworkPolicy,
 }
 
-/// Fault that cuts pods off from other pods, from IP addresses, or from the whole network. It drops the packets that the pods send, so
-/// connections time out in both directions.
+/// Service whose addresses and pods are peers.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct PeerService {
+    /// Name of the Service.
+    #[schemars(length(min = 1, max = 63))]
+    pub name: String,
+    /// Namespace of the Service. Defaults to that of the target.
+    #[schemars(length(min = 1, max = 63))]
+    pub namespace: Option<String>,
+}
+
+/// Fault that impairs the traffic of pods with their peers, or with all addresses if it names no peer. `delay`, `jitter`, `loss` and
+/// `bandwidth` apply to the packets that the pods receive. Without them, the fault drops the packets that the pods send, so connections
+/// time out in both directions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NetworkFault {
@@ -27,8 +43,7 @@ pub struct NetworkFault {
     /// NetworkPolicy, which the network plugin of the cluster must enforce. It can't isolate one of several pods with the same labels.
     #[serde(default)]
     pub mode: PartitionMode,
-    /// Label selector for pods in the target's namespace. The target can't reach them, except through the address of a Service. To block
-    /// this address too, add it to `addresses`. Without `peerSelector` and `addresses`, the target can't reach any address.
+    /// Label selector for peers in the target's namespace. It doesn't include the address of their Service, for which `peerService` exists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "selector::schema")]
     pub peer_selector: Option<LabelSelector>,
@@ -36,21 +51,115 @@ pub struct NetworkFault {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000))]
     pub peer_count: Option<u32>,
-    /// IP addresses and CIDR ranges that the target can't reach, such as `10.0.0.7` or `10.1.0.0/16`.
+    /// Service that is a peer, with the pods behind it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub peer_service: Option<PeerService>,
+    /// Host names of peers, such as `db.example.com`. They are resolved as in the target, when the fault starts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 253)))]
+    pub peer_hosts: Vec<String>,
+    /// IP addresses and CIDR ranges of peers, such as `10.0.0.7` or `10.1.0.0/16`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 64)))]
     pub addresses: Vec<String>,
-    /// IP addresses and CIDR ranges that remain reachable, such as the address of the node for probes. Must not be set together with
-    /// `peerSelector` or `addresses`.
+    /// IP addresses and CIDR ranges that the fault doesn't affect, such as the address of the node for probes. Must not be set together
+    /// with peers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 64)))]
     pub except: Vec<String>,
+    /// TCP and UDP ports of the peers or of the target to which the fault is limited. Defaults to all traffic.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(range(min = 1, max = 65_535)))]
+    pub ports: Vec<u16>,
+    /// Time by which each packet is late, such as `200ms`. A round trip takes longer by this time. At most 1m.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delay: Option<Duration>,
+    /// Largest random change of the delay in both directions. Packets keep their order. At most `delay`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub jitter: Option<Duration>,
+    /// Share of the packets that are dropped at random, such as `10%`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 12))]
+    pub loss: Option<String>,
+    /// Highest rate at which packets arrive, in `kbit`, `Mbit` or `Gbit` per second, such as `8Mbit`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 16))]
+    pub bandwidth: Option<String>,
 }
 
 impl NetworkFault {
-    /// Returns whether the fault blocks all addresses.
+    /// Returns whether the fault affects all addresses.
     pub fn isolates(&self) -> bool {
-        self.peer_selector.is_none() && self.addresses.is_empty()
+        self.peer_selector.is_none()
+            && self.peer_service.is_none()
+            && self.peer_hosts.is_empty()
+            && self.addresses.is_empty()
+    }
+
+    /// Returns the first field that neither routes nor a NetworkPolicy can express, so that the helper must queue packets.
+    pub fn queue_field(&self) -> Option<&'static str> {
+        let fields = [
+            ("delay", self.delay.is_some()),
+            ("jitter", self.jitter.is_some()),
+            ("loss", self.loss.is_some()),
+            ("bandwidth", self.bandwidth.is_some()),
+            ("peerService", self.peer_service.is_some()),
+            ("peerHosts", !self.peer_hosts.is_empty()),
+            ("ports", !self.ports.is_empty()),
+        ];
+        fields.into_iter().find_map(|(name, is_set)| is_set.then_some(name))
+    }
+
+    /// Returns the share of `loss` from 0 to 1, or `None` if it is unset or invalid.
+    pub fn loss_share(&self) -> Option<f64> {
+        let percent: f64 = self.loss.as_deref()?.strip_suffix('%')?.trim_end().parse().ok()?;
+        (0.0..=100.0).contains(&percent).then_some(percent / 100.0)
+    }
+
+    /// Returns `bandwidth` in bits per second, or `None` if it is unset or invalid.
+    pub fn bits_per_second(&self) -> Option<f64> {
+        let text = self.bandwidth.as_deref()?.to_ascii_lowercase();
+        let (number, factor) =
+            [("kbit", 1e3), ("mbit", 1e6), ("gbit", 1e9)].into_iter().find_map(|(unit, factor)| {
+                Some((text.trim_end_matches("/s").strip_suffix(unit)?.trim_end().parse::<f64>().ok()?, factor))
+            })?;
+        Some(number * factor).filter(|rate| (1e3..=1e11).contains(rate))
+    }
+
+    fn find_queue_problem(&self) -> Option<(&'static str, &'static str)> {
+        let [delay, jitter] = [self.delay, self.jitter].map(|it| it.unwrap_or(Duration::ZERO));
+        let is_host = |name: &String| {
+            let is_label = |label: &str| {
+                (1..64).contains(&label.len())
+                    && label.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it))
+            };
+            !name.starts_with('-') && name.strip_suffix('.').unwrap_or(name).split('.').all(is_label)
+        };
+        let problems = [
+            (
+                self.mode == PartitionMode::NetworkPolicy,
+                self.queue_field()?,
+                "requires mode: Node, because a NetworkPolicy can't express it",
+            ),
+            (delay > MAX_DELAY, "delay", "must be at most 1m"),
+            (jitter > delay, "jitter", "must be at most the delay"),
+            (
+                self.loss.is_some() && self.loss_share().is_none(),
+                "loss",
+                "must be a percentage from 0% to 100%, such as 10%",
+            ),
+            (
+                self.bandwidth.is_some() && self.bits_per_second().is_none(),
+                "bandwidth",
+                "must be a rate from 1kbit to 100Gbit, such as 8Mbit",
+            ),
+            (
+                !self.peer_hosts.iter().all(is_host),
+                "peerHosts",
+                "must be host names such as db.example.com, without a scheme or a port; use ports for the port",
+            ),
+        ];
+        problems.into_iter().find_map(|(is_found, field, problem)| is_found.then_some((field, problem)))
     }
 }
 
@@ -66,7 +175,10 @@ impl FaultSpec for NetworkFault {
             return Some(("peerCount", "requires peerSelector".into()));
         }
         if !self.except.is_empty() && !self.isolates() {
-            return Some(("except", "must not be set together with peerSelector or addresses".into()));
+            return Some((
+                "except",
+                "must not be set together with peerSelector or addresses, or with other peers".into(),
+            ));
         }
         if self.except.iter().any(|range| range == "0.0.0.0/0") {
             return Some(("except", "must not contain 0.0.0.0/0; to block only IPv6, set addresses to ::/0".into()));
@@ -77,6 +189,34 @@ impl FaultSpec for NetworkFault {
                 "requires mode: Node, because a NetworkPolicy applies to all pods with the same labels".into(),
             ));
         }
-        None
+        self.find_queue_problem().map(|(field, problem)| (field, problem.into()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn invalid_impairment_names_its_field() {
+        for (fault, field) in [
+            (
+                json!({"delay": "200ms", "jitter": "20ms", "loss": "0.5 %", "bandwidth": "1.5Mbit/s", "peerHosts": ["db.example.com."]}),
+                None,
+            ),
+            (json!({"mode": "NetworkPolicy", "loss": "1%"}), Some("loss")),
+            (json!({"delay": "200m"}), Some("delay")),
+            (json!({"jitter": "20ms"}), Some("jitter")),
+            (json!({"loss": "0.1"}), Some("loss")),
+            (json!({"loss": "NaN%"}), Some("loss")),
+            (json!({"bandwidth": "8Mbps"}), Some("bandwidth")),
+            (json!({"peerHosts": ["db:5432"]}), Some("peerHosts")),
+            (json!({"peerService": {"name": "db"}, "except": ["10.0.0.1"]}), Some("except")),
+        ] {
+            let problem = serde_json::from_value::<NetworkFault>(fault.clone()).unwrap().problem();
+            assert_eq!(problem.map(|(field, _)| field), field, "{fault}");
+        }
     }
 }

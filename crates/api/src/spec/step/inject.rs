@@ -28,7 +28,7 @@ impl InjectStep {
     pub const INJECTED_AT: &str = "injectedAt";
     /// Name of the output with the end of a fault that lasts until it is reverted.
     pub const REVERTED_AT: &str = "revertedAt";
-    /// Name of the output that says whether the condition in `effect` became true.
+    /// Name of the output that says whether the condition in `effect` became true, and whether a `network` fault saw a packet.
     pub const HAD_EFFECT: &str = "hadEffect";
     /// Name of the output with the time from the start to the end of the fault.
     pub const ACTIVE_SECONDS: &str = "activeSeconds";

@@ -489,7 +489,7 @@ fn fault_of_helper_ends_when_helper_exits() {
         start_revert(&mut world);
         let at = world.now;
         world.advance_time(TimeDelta::seconds(8));
-        let entries = [(0, EntryObservation::HelperExited { at, has_lost_target })].into();
+        let entries = [(0, EntryObservation::HelperExited { at, has_lost_target, figures: None })].into();
         let recovery = soak_plan::protocol::injection::RecoveryState::Healthy { at: world.now, unhealthy_at: None };
         let status =
             world.decide(&InjectionObservations { entries, recovery, ..InjectionObservations::default() }).status;

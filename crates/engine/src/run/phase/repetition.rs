@@ -11,6 +11,7 @@ use soak_api::{
     Reason,
     checkpoint::{OutputValue, Repetitions, StepState, StepStatus, TrackedObject},
     spec::step::InjectStep,
+    status::injection::FaultFigures,
 };
 
 /// Resets a finished injection when its next repetition is due, and deletes its objects.
@@ -80,7 +81,14 @@ fn add(step: &StepStatus, repetitions: &mut Repetitions) {
     let had_no_effect = outputs.get(InjectStep::HAD_EFFECT) == Some(&OutputValue::Bool(false));
     let count = if let Some(OutputValue::Integer(count)) = outputs.get(InjectStep::INJECTIONS) { *count } else { 0 };
     let active = (fault.injected_at - first).as_seconds_f64() + number(InjectStep::ACTIVE_SECONDS).unwrap_or(0.0);
-    outputs.extend(step.outputs.clone());
+    let sum = |name: &&str| match (outputs.get(*name)?, step.outputs.get(*name)?) {
+        (OutputValue::Integer(earlier), OutputValue::Integer(new)) => {
+            Some(((*name).to_owned(), OutputValue::Integer(earlier.saturating_add(*new))))
+        }
+        _ => None,
+    };
+    let sums: Vec<_> = FaultFigures::COUNTS.iter().filter_map(sum).collect();
+    outputs.extend(step.outputs.clone().into_iter().chain(sums));
     outputs.insert(InjectStep::INJECTIONS.into(), OutputValue::Integer(count + 1));
     outputs.insert(InjectStep::INJECTED_AT.into(), OutputValue::Text(first.to_rfc3339()));
     outputs.insert(InjectStep::ACTIVE_SECONDS.into(), OutputValue::Number(active));

@@ -17,12 +17,9 @@ use std::{collections::BTreeMap, io::Write, time::Duration};
 
 use chrono::Utc;
 use clap::Args;
-use tokio::{
-    signal::unix::{SignalKind, signal},
-    time::{Instant, MissedTickBehavior, interval},
-};
+use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::{exit, target};
+use super::{stop, target};
 use crate::ExitStatus;
 use runtimes::Program;
 use soak_api::{
@@ -37,6 +34,9 @@ pub use protocol::{Collections, Config, Line, MAX_LINE_BYTES, MAX_PROFILE_INTERV
 const PROFILES_PER_AGE: u32 = 20;
 /// Factor by which the time until the next forced collection exceeds the last one. Pauses then stay below the 99th percentile.
 const REST_FACTOR: u32 = 100;
+/// Number of collections that a judgment needs, and their factor. A run of five minutes then has enough for pauses of half a second.
+const FIRST_COLLECTIONS: u32 = 12;
+const FIRST_REST_FACTOR: u32 = 30;
 
 /// Arguments of an inspector.
 #[derive(Clone, Debug, Args)]
@@ -71,14 +71,14 @@ impl Inspect {
         if let Err(status) = target::attach(&self.config.container) {
             return status;
         }
-        let mut stop = match signal(SignalKind::terminate()) {
-            Ok(stop) => stop,
-            Err(error) => return exit(ExitStatus::NotStarted, &format!("failed to install signal handlers: {error}")),
+        let stopped = match stop::listen(&self.key) {
+            Ok(stopped) => stopped,
+            Err(status) => return status,
         };
         let mut program = None;
         let status = tokio::select! {
             status = inspect(&self.config, &mut program) => status,
-            _ = stop.recv() => ExitStatus::Success,
+            () = stopped => ExitStatus::Success,
         };
         if let Some(program) = program {
             program.close().await;
@@ -94,6 +94,7 @@ async fn inspect(config: &Config, program: &mut Option<Program>) -> ExitStatus {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     // A program that has just started gets one interval before its first collection.
     let (mut profile_at, mut collect_at) = (started, started + config.interval / 2);
+    let mut collections = 0_u32;
     loop {
         let now = match program {
             Some(program) => tokio::select! { now = ticks.tick() => now, () = program.allow_exit() => continue },
@@ -123,7 +124,9 @@ async fn inspect(config: &Config, program: &mut Option<Program>) -> ExitStatus {
                 Some(program) => program.measure(&mut trackers, &processes, config).await,
                 None => Duration::ZERO,
             };
-            collect_at = now + period.max(REST_FACTOR * pause).min(MAX_PROFILE_INTERVAL);
+            collections = collections.saturating_add(1);
+            let factor = if collections < FIRST_COLLECTIONS { FIRST_REST_FACTOR } else { REST_FACTOR };
+            collect_at = now + period.max(factor * pause).min(MAX_PROFILE_INTERVAL);
         }
         let values = trackers.all.iter().filter_map(|(quantity, it)| Some((quantity.clone(), it.latest?))).collect();
         print(Line::Sample { runtime: program.as_ref().map_or(Runtime::Other, |it| it.runtime), values });

@@ -1,0 +1,139 @@
+//! `volumeFill`: uses up the space of a volume.
+
+use kube::api::DynamicObject;
+use serde_json::Value;
+
+use crate::{
+    ephemeral::Target,
+    faults::{
+        FaultContext, FaultKind, InjectionError, object_client, object_ref, permissions_for, require_permissions,
+        revert::fill,
+    },
+};
+use soak_api::{
+    Reason,
+    records::digest,
+    spec::fault::{VolumeFillFault, bytes},
+    status::injection::{FillTask, JournalEntry, RevertAction},
+};
+use soak_expr::parse_quantity;
+use soak_plan::permissions::Check;
+
+impl FaultKind for VolumeFillFault {
+    async fn entries(
+        &self,
+        ctx: &FaultContext<'_>,
+        targets: &[DynamicObject],
+    ) -> Result<Vec<JournalEntry>, InjectionError> {
+        let mut entries = Vec::new();
+        for (index, pod) in targets.iter().enumerate() {
+            let client = object_client(ctx, pod).await?;
+            let invalid = |problem: String| {
+                InjectionError::permanent(Reason::InvalidSpec, format!("{}: {problem}", client.display_name()))
+            };
+            let target = Target::find(pod, self.container.as_deref());
+            let target = target.ok_or_else(|| {
+                invalid(format!("has no container {}", self.container.as_deref().unwrap_or_default()))
+            })?;
+            let volume = choose_volume(&target, self.volume.as_deref()).map_err(invalid)?;
+            let remaining = self.remaining.as_deref().and_then(bytes).unwrap_or(0);
+            let id = digest(&ctx.injection.uid);
+            let task = FillTask {
+                name: format!("soak-fill-{}-{index}", &id[id.len() - 8..]),
+                container: target.spec["name"].as_str().unwrap_or_default().to_owned(),
+                volume: volume.to_owned(),
+                arguments: vec![
+                    format!("--used-percent={}", self.used_percent.unwrap_or(100)),
+                    format!("--remaining-bytes={remaining}"),
+                ],
+            };
+            require_permissions(
+                ctx,
+                &client.client,
+                &permissions_for(ctx, Check::Change, &client)?,
+                ", which this fault requires",
+            )
+            .await?;
+            fill::check_start(ctx, &client, &target, &task).await?;
+            entries.push(JournalEntry {
+                target: object_ref(&client, pod),
+                revert: RevertAction::Fill(task),
+                ..JournalEntry::default()
+            });
+        }
+        Ok(entries)
+    }
+}
+
+/// Returns the name of the volume to fill, or the problem with its cure.
+fn choose_volume<'a>(target: &Target<'a>, name: Option<&'a str>) -> Result<&'a str, String> {
+    let mounts = target.spec["volumeMounts"].as_array().into_iter().flatten().filter(|mount| mount["readOnly"] != true);
+    let volumes = target.pod.data["spec"]["volumes"].as_array().into_iter().flatten();
+    let mounted = volumes.filter(|volume| mounts.clone().any(|mount| mount["name"] == volume["name"]));
+    let judged: Vec<(&str, Option<&str>)> =
+        mounted.filter_map(|it| Some((it["name"].as_str()?, find_problem(target, it)))).collect();
+    let suitable: Vec<&str> = judged.iter().filter(|(_, problem)| problem.is_none()).map(|(name, _)| *name).collect();
+    let name = match (name, &suitable[..], &judged[..]) {
+        (Some(name), ..) => name,
+        (None, [only], _) | (None, [], [(only, _), ..]) => only,
+        (None, [], []) => return Err("its container mounts no volume that it can write to".into()),
+        (None, ..) => return Err(format!("volumeFill.volume must be one of {}", suitable.join(", "))),
+    };
+    match judged.iter().find(|(known, _)| *known == name) {
+        Some((_, None)) => Ok(name),
+        Some((_, Some(problem))) => Err(format!("volume {name} {problem}")),
+        None => Err(format!(
+            "its container can't write to a volume {name}; volumeFill.volume must be one of: {}",
+            suitable.join(", ")
+        )),
+    }
+}
+
+/// Returns why the spec of a volume rules the fault out. The helper checks the file system itself too.
+fn find_problem(target: &Target<'_>, volume: &Value) -> Option<&'static str> {
+    let has = |sources: &[&str]| sources.iter().any(|source| !volume[source].is_null());
+    let size = volume["emptyDir"]["sizeLimit"].as_str().and_then(parse_quantity);
+    match size {
+        _ if has(&["configMap", "secret", "projected", "downwardAPI", "image"]) => Some("is read-only"),
+        _ if volume["emptyDir"]["medium"] != "Memory" => has(&["emptyDir", "hostPath"])
+            .then_some("is on the file system of the node, which would be full too; use a claim, or an emptyDir in memory with a sizeLimit"),
+        None => Some("would use up the memory of the node; give it a sizeLimit"),
+        Some(size) => (target.memory_limit().is_some_and(|limit| limit <= size))
+            .then_some("would use up the memory of the pod before it is full; make its sizeLimit lower than the memory limit"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_volume_with_separate_space_is_filled() {
+        let volumes = json!([
+            {"name": "tmp", "emptyDir": {"sizeLimit": "1Gi"}},
+            {"name": "host", "hostPath": {"path": "/"}},
+            {"name": "unlimited", "emptyDir": {"medium": "Memory"}},
+            {"name": "large", "emptyDir": {"medium": "Memory", "sizeLimit": "1Gi"}},
+            {"name": "config", "configMap": {"name": "a"}},
+            {"name": "data", "persistentVolumeClaim": {"claimName": "a"}},
+        ]);
+        let container = json!({"name": "db", "volumeMounts": volumes, "resources": {"limits": {"memory": "1Gi"}}});
+        let pod =
+            serde_json::from_value(json!({"metadata": {}, "spec": {"containers": [container], "volumes": volumes}}))
+                .unwrap();
+        let target = Target::find(&pod, None).unwrap();
+        assert_eq!(choose_volume(&target, None), Ok("data"));
+        for (name, cause) in [
+            ("tmp", "node"),
+            ("host", "node"),
+            ("unlimited", "sizeLimit"),
+            ("large", "memory limit"),
+            ("config", "read-only"),
+            ("date", "one of: data"),
+        ] {
+            assert!(choose_volume(&target, Some(name)).unwrap_err().contains(cause), "{name}");
+        }
+    }
+}
