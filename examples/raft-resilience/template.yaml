@@ -10,7 +10,7 @@ spec:
       default: random-fault
       enum: [
         random-fault, kill-leader, kill-process, kill-all, terminate-follower, pause-leader, isolate-follower, isolate-leader, split-into-minorities,
-        cascade, remove-and-kill, delay-links, reset-connections, close-slowly, restart-members, add-member,
+        cascade, remove-and-kill, delay-links, lose-packets, reset-connections, close-slowly, restart-members, add-member,
       ]
     - {name: faultTime, type: Duration, default: 8s, maximum: 2m, description: "Duration of random-fault, pause-leader and isolate-follower"}
     - {name: members, default: "3", enum: ["3", "5"], description: "Size of the cluster. split-into-minorities and cascade need 5, and add-member 3"}
@@ -140,12 +140,17 @@ spec:
                     - "${['to-etcd5-3', 'to-etcd5-3', 'to-etcd5-1', 'to-etcd5-1', 'from-others'][int(item)]}"
                   disabled: true
                 duration: 5m
-          # Toxiproxy delays only the responses, so the proxies of both directions are necessary.
+          # The members reach each other on port 2380, and their clients on another one.
           - name: delay-links
             when: params.fault == 'delay-links'
             <<: *held
             inject:
-              template: {toxiproxy: &delayed {url: *leader-proxy, proxies: *links, type: latency, attributes: {latency: 100, jitter: 10}}, duration: 5m}
+              template: {target: *leader, network: &delayed {ports: [2380], delay: 110ms, jitter: 10ms}, duration: 5m}
+          - name: lose-packets
+            when: params.fault == 'lose-packets'
+            <<: *held
+            inject:
+              template: {target: *leader, network: {ports: [2380], loss: 10%}, duration: 5m}
           - name: reset-connections
             when: params.fault == 'reset-connections'
             <<: *held
@@ -178,7 +183,7 @@ spec:
 
           # Each write opens a new connection, which a fault in a proxy can affect.
           - name: probe
-            when: params.fault in ['delay-links', 'reset-connections', 'close-slowly', 'cascade', 'remove-and-kill']
+            when: params.fault in ['delay-links', 'lose-packets', 'reset-connections', 'close-slowly', 'cascade', 'remove-and-kill']
             pod:
               image: *ledger-image
               args:
@@ -255,7 +260,7 @@ spec:
                   - {name: process-paused, target: {selector: *members}, process: {container: etcd, signal: SIGSTOP}}
                   - {name: leader-isolated, toxiproxy: *leader-isolated}
                   - {name: follower-isolated, toxiproxy: *follower-isolated}
-                  - {name: links-delayed, toxiproxy: *delayed}
+                  - {name: links-delayed, target: *leader, network: *delayed}
                   - {name: connections-reset, toxiproxy: *reset}
                   - {name: connections-closed-late, toxiproxy: *closed-late}
                   - {name: member-removed, target: *stateful-set, scale: *smallest-majority}

@@ -1,4 +1,4 @@
-# Delays the traffic between the leader and the other members by 100 ms. Writes become slower, but the leader remains.
+# Delays the packets from the other members to the leader by 100 to 120 ms. Writes become slower, but the leader remains.
 apiVersion: soak.dev/v1alpha1
 kind: SoakRun
 metadata:
