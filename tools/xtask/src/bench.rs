@@ -13,14 +13,14 @@ use serde_json::{Value, json};
 use crate::{
     checks::suite,
     cluster,
-    examples::{first_soak, leaks, manifests},
+    examples::{first_soak, leaks, manifests, real_faults},
     images::{load_images, operator_image},
     kubectl::Kubectl,
     long_run, operator, tools, workspace,
 };
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 19] = [
+const BENCHMARKS: [&str; 20] = [
     BUILD,
     ANALYSIS,
     VERDICTS,
@@ -31,6 +31,7 @@ const BENCHMARKS: [&str; 19] = [
     manifests::NAME,
     first_soak::NAME,
     leaks::NAME,
+    real_faults::NAME,
     long_run::NAME,
     NEIGHBOR,
     "start",
@@ -50,8 +51,17 @@ const FIDELITY: &str = "fidelity";
 const BUILD: &str = "build";
 const NEIGHBOR: &str = "neighbor";
 /// Benchmarks that use the development build.
-const WITHOUT_RELEASE: [&str; 8] =
-    [BUILD, SEARCH, FIDELITY, manifests::NAME, first_soak::NAME, leaks::NAME, long_run::NAME, NEIGHBOR];
+const WITHOUT_RELEASE: [&str; 9] = [
+    BUILD,
+    SEARCH,
+    FIDELITY,
+    manifests::NAME,
+    first_soak::NAME,
+    leaks::NAME,
+    real_faults::NAME,
+    long_run::NAME,
+    NEIGHBOR,
+];
 
 /// Returns whether a benchmark needs a cluster.
 fn needs_cluster(name: &str) -> bool {
@@ -61,7 +71,7 @@ fn needs_cluster(name: &str) -> bool {
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, leaks, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, leaks, faults, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
     /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
     #[arg(long, default_value = "bench")]
@@ -86,7 +96,7 @@ pub struct Options {
 impl Options {
     /// Returns whether the results don't depend on the version of Kubernetes, so that it need not be built.
     pub fn accepts_any_kubernetes(&self) -> bool {
-        matches!(self.name.as_deref(), Some(first_soak::NAME | leaks::NAME | long_run::NAME))
+        matches!(self.name.as_deref(), Some(first_soak::NAME | leaks::NAME | real_faults::NAME | long_run::NAME))
     }
 }
 
@@ -165,6 +175,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
         }
         (first_soak::NAME, Some(cluster)) => return first_soak::run(cluster),
         (leaks::NAME, Some(cluster)) => return leaks::run(cluster, options.manifest.as_deref()),
+        (real_faults::NAME, Some(cluster)) => return real_faults::run(cluster),
         (long_run::NAME, Some(cluster)) => return long_run::run(cluster, options.cycles.unwrap_or(10_000)),
         (manifests::NAME, Some(cluster)) => return manifests::run(cluster, options.manifest.as_deref()),
         _ => {}

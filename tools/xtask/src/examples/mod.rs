@@ -8,6 +8,7 @@ pub(crate) mod hub_switchover;
 pub(crate) mod leaks;
 pub(crate) mod manifests;
 pub(crate) mod raft;
+pub(crate) mod real_faults;
 pub(crate) mod search;
 pub(crate) mod soak;
 pub(crate) mod web_service;

@@ -49,13 +49,17 @@ pub fn go() -> Result<PathBuf> {
 
 /// Builds the image `localhost/leaks-servers:1` with nginx, Redis, etcd, Prometheus and some clients. Its user is root.
 pub fn servers() -> Result<PathBuf> {
-    tools::install(&[("/usr/bin/redis-cli", "redis-tools"), ("/usr/share/doc/libpq5", "libpq5")])?;
+    tools::install(&[
+        ("/usr/bin/redis-cli", "redis-tools"),
+        ("/usr/share/doc/libpq5", "libpq5"),
+        ("/usr/share/doc/libiperf0", "libiperf0"),
+    ])?;
     let mut spec = with_shell("servers")
         .file(&tools::path("etcd")?, "bin/etcd", 0o755)
         .file(&workspace::root().join("tools/xtask/nginx/nginx.conf"), "etc/nginx.conf", 0o644)
         .file(&source("prometheus.yaml"), "etc/prometheus.yaml", 0o644);
     let users = output("servers")?;
-    for (file, line) in [("passwd", "nobody:x:65534:65534::/:/bin/sh\n"), ("group", "nogroup:x:65534:\n")] {
+    for (file, line) in [("passwd", "www:x:65534:65534::/:/bin/sh\n"), ("group", "www:x:65534:\n")] {
         fs::write(users.join(file), line)?;
         spec = spec.file(&users.join(file), &format!("etc/{file}"), 0o644);
     }
@@ -65,6 +69,8 @@ pub fn servers() -> Result<PathBuf> {
         ("prometheus", tools::prometheus()?),
         ("redis-server", "/usr/bin/redis-check-rdb".into()),
         ("redis-cli", "/usr/bin/redis-cli".into()),
+        ("redis-benchmark", "/usr/bin/redis-benchmark".into()),
+        ("iperf3", tools::debian_server("iperf3", "usr/bin/iperf3")?),
         ("pgbench", tools::debian_server("postgresql-15", "usr/lib/postgresql/15/bin/pgbench")?),
     ] {
         spec = spec.file(&program, &format!("bin/{name}"), 0o755).libraries(&program)?;

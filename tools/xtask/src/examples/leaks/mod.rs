@@ -23,7 +23,7 @@ use cost::Cost;
 /// Name of the benchmark.
 pub const NAME: &str = "leaks";
 /// Number of workloads that run at the same time.
-const AT_ONCE: usize = 8;
+const AT_ONCE: usize = 4;
 const DURATION: &str = "5m";
 /// Name that selects the comparison of the latency with and without an inspector.
 const LATENCY: &str = "latency";
@@ -146,7 +146,9 @@ impl Bench {
         let twin = |name: &str, lacks_monitor| Workload { name: name.into(), lacks_monitor, ..workload.clone() };
         let reports =
             self.soak_all(&[twin("without-inspector", true), twin("with-inspector", false)], &mut Cost::default())?;
-        let p99 = |report: &Value| report["loads"][0]["total"]["p99Seconds"].as_f64().context("the report has no P99");
+        let p99 = |report: &Value| {
+            report["loads"][0]["results"]["total"]["p99Seconds"].as_f64().context("the report has no P99")
+        };
         Ok([p99(&reports[0])?, p99(&reports[1])?])
     }
 
