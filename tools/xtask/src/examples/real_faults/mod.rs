@@ -81,7 +81,8 @@ pub fn run(cluster: &Running) -> Result<Value> {
         thread::sleep(Duration::from_secs(5));
         Ok(())
     })?;
-    let memory = bench.kubectl.run(&["get", "failureinjection/memory", "--output=jsonpath={.status.message}"])?;
+    let memory =
+        bench.kubectl.run(&["get", "failureinjections.soak.dev/memory", "--output=jsonpath={.status.message}"])?;
     let guide = bench.run_guide()?;
     operator.stop()?;
     let left = latencies.iter().filter(|it| it.after - it.before > it.delay / 2.0).count()
@@ -184,7 +185,7 @@ impl Bench {
             &json!({"apiVersion": "soak.dev/v1alpha1", "kind": "FailureInjection", "metadata": metadata, "spec": spec})
                 .to_string(),
         )?;
-        let object = format!("failureinjection/{name}");
+        let object = format!("failureinjections.soak.dev/{name}");
         let wait = |phase: &str| {
             let result = self.kubectl.run(&[
                 "wait",
