@@ -54,6 +54,7 @@ spec:
             - --injection-max-targets=16
             - --injection-max-percent=100
             - --injection-max-active=16
+            - --injection-max-size=100Gi
             - --load-max-workers=64
           env:
             # glibc keeps free memory in each arena. Without this limit, the threads for long operations would use many
