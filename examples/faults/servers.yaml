@@ -6,7 +6,7 @@ items:
     apiVersion: v1
     kind: Pod
     metadata: {name: client, labels: {app: client}}
-    spec: {terminationGracePeriodSeconds: 1, containers: [{name: main, image: localhost/leaks-servers:1, command: [sh, -c, exec sleep 3600]}]}
+    spec: {terminationGracePeriodSeconds: 1, containers: [{name: main, image: localhost/leaks-servers:1, command: [sh, -c, exec sleep 3600], env: [{name: PGUSER, value: postgres}]}]}
   - <<: *pod
     metadata: {name: redis, labels: {app: redis}}
     spec: &redis
