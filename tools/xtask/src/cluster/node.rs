@@ -25,6 +25,8 @@ pub const DAEMONS: [&str; 3] = ["containerd", "kubelet", "kube-proxy"];
 
 const LIMIT: Duration = Duration::from_mins(1);
 const NAMESPACE: &str = "k8s.io";
+/// Hardware address of the bridge, from the range for local use.
+const BRIDGE_ADDRESS: &str = "02:73:6f:61:6b:01";
 
 /// Creates the network namespace, its link to the host, and the bridge with the address of the node.
 pub fn create_network(layout: &Layout) -> Result<()> {
@@ -49,6 +51,8 @@ pub fn create_network(layout: &Layout) -> Result<()> {
     if ip_in_namespace(&["link", "show", "soakbr"]).is_err() {
         ip_in_namespace(&["link", "add", "soakbr", "type", "bridge"])?;
     }
+    // A bridge otherwise takes the lowest address of its ports. When a pod changed it, the other pods would lose their gateway for seconds.
+    ip_in_namespace(&["link", "set", "soakbr", "address", BRIDGE_ADDRESS])?;
     ip_in_namespace(&["addr", "replace", &format!("{}/24", layout.node_address()), "dev", "soakbr"])?;
     ip_in_namespace(&["link", "set", "soakbr", "up"])?;
     run(Command::new("nsenter").arg(format!("--net=/run/netns/{netns}")).args([
