@@ -107,13 +107,27 @@ fn runs(scenario: Option<&str>) -> Result<Vec<String>> {
 fn execute(kubectl: &Kubectl, plugin: &Plugin, path: &str, output: &Path) -> Result<Outcome> {
     let manifest = example::manifest(&format!("{DIRECTORY}/{path}"))?;
     let (_, name) = example::identify(&manifest);
-    example::start(kubectl, &manifest)?;
-    let status = example::follow(kubectl, NAMESPACE, name, example::LIMIT)?;
+    let run = || {
+        example::start(kubectl, &manifest)?;
+        example::follow(kubectl, NAMESPACE, name, example::LIMIT)
+    };
+    let status = if name == "performance" { without_other_cluster(kubectl, run)? } else { run()? };
     let report = output.join(name);
     let records = plugin.report(NAMESPACE, name, &report).and_then(|()| plugin.cycles(NAMESPACE, name));
     let (records, unreadable) = records.map_or_else(|error| (Vec::new(), Some(error)), |records| (records, None));
     let run = FinishedRun { name: name.to_owned(), status, records };
     Ok(Outcome { problem: verify(&run, &report).err().or(unreadable), run })
+}
+
+/// Stops the cluster of five members during a measurement of the other one. Even without clients, it takes a sixth of a small machine.
+fn without_other_cluster<T>(kubectl: &Kubectl, measure: impl FnOnce() -> Result<T>) -> Result<T> {
+    let inside = kubectl.with_namespace(NAMESPACE);
+    inside.run(&["scale", "statefulset/etcd5", "--replicas=0"])?;
+    inside.run(&["wait", "statefulset/etcd5", "--for=jsonpath={.status.replicas}=0", "--timeout=2m"])?;
+    let result = measure();
+    inside.run(&["scale", "statefulset/etcd5", "--replicas=5"])?;
+    inside.run(&["rollout", "status", "statefulset/etcd5", "--timeout=4m"])?;
+    result
 }
 
 /// Expects that the planted violation fails its run with a link to the counterexample, and that all other runs succeed.
