@@ -3,6 +3,7 @@
 //! This folder may use the processes of the target, and the trackers of the inspector.
 
 mod go;
+mod inlining;
 mod jvm;
 mod node;
 mod v8;

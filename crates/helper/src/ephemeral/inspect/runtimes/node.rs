@@ -1,6 +1,7 @@
 //! Heap of Node.js, through the protocol of its debugger.
 
 use std::{
+    collections::BTreeMap,
     io,
     net::SocketAddr,
     time::{Duration, Instant},
@@ -9,7 +10,7 @@ use std::{
 use futures::{SinkExt, StreamExt};
 use rustix::process::Signal;
 use serde::{
-    Deserialize,
+    Deserialize, Serialize,
     de::{DeserializeOwned, IgnoredAny},
 };
 use serde_json::{Value, json};
@@ -24,7 +25,9 @@ use tokio_tungstenite::{
 
 use super::{
     super::{descriptors, http, protocol::Config, sockets::Socket, tracker::Snapshot},
-    Heap, MAX_SIGNALS, v8,
+    Heap, MAX_SIGNALS,
+    inlining::{Change, Suspects},
+    v8,
 };
 use crate::ephemeral::target::Process;
 
@@ -48,6 +51,15 @@ pub(super) struct Debugger {
 struct Session {
     socket: WebSocketStream<TcpStream>,
     last_id: u64,
+    suspects: Suspects,
+    /// Breakpoints of the functions that V8 must not optimize. They end with the session.
+    breakpoints: BTreeMap<v8::Location, Breakpoint>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Breakpoint {
+    breakpoint_id: String,
 }
 
 #[derive(Deserialize)]
@@ -163,7 +175,7 @@ impl Session {
             WebSocketConfig::default().max_message_size(Some(http::MAX_BYTES)).max_frame_size(Some(http::MAX_BYTES));
         let (socket, _) =
             timeout(http::TIMEOUT, client_async_with_config(url, stream, Some(limits))).await?.map_err(aborted)?;
-        Ok(Self { socket, last_id: 0 })
+        Ok(Self { socket, last_id: 0, suspects: Suspects::default(), breakpoints: BTreeMap::new() })
     }
 
     async fn heap<'a>(&mut self, ignore: &'a [String]) -> io::Result<Heap<'a>> {
@@ -172,12 +184,41 @@ impl Session {
         let collection = Some(started.elapsed());
         let Usage { used_size } = self.call("Runtime.getHeapUsage", json!({})).await?;
         let mut snapshot = Snapshot::new(ignore);
-        self.call::<v8::Sampled>("HeapProfiler.getSamplingProfile", json!({})).await?.add_to(&mut snapshot);
+        let profile: v8::Sampled = self.call("HeapProfiler.getSamplingProfile", json!({})).await?;
+        profile.add_to(&mut snapshot);
+        for change in self.suspects.update(&profile.functions()) {
+            // Without this change, a leak has the name of its caller.
+            _ = self.apply(change).await;
+        }
         // The profile lacks the objects that are older than the session.
         snapshot.total = used_size;
         let limit: Value =
             self.call("Runtime.evaluate", evaluation("require('v8').getHeapStatistics().heap_size_limit")).await?;
         Ok(Heap { snapshot, limit: limit["result"]["value"].as_f64(), collection })
+    }
+
+    /// Holds or releases a function. V8 doesn't optimize a function that has a breakpoint, even an inactive one.
+    async fn apply(&mut self, change: Change) -> io::Result<()> {
+        match change {
+            Change::Hold(location) => {
+                if self.breakpoints.is_empty() {
+                    self.call::<IgnoredAny>("Debugger.setSkipAllPauses", json!({"skip": true})).await?;
+                    self.call::<IgnoredAny>("Debugger.enable", json!({"maxScriptsCacheSize": 0})).await?;
+                    self.call::<IgnoredAny>("Debugger.setBreakpointsActive", json!({"active": false})).await?;
+                }
+                let breakpoint = self.call("Debugger.setBreakpoint", json!({"location": location})).await?;
+                self.breakpoints.insert(location, breakpoint);
+            }
+            Change::Release(location) => {
+                if let Some(breakpoint) = self.breakpoints.remove(&location) {
+                    self.call::<IgnoredAny>("Debugger.removeBreakpoint", json!(breakpoint)).await?;
+                }
+                if self.breakpoints.is_empty() {
+                    self.call::<IgnoredAny>("Debugger.disable", json!({})).await?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Closes the port. The debugger doesn't respond to this, and waits for the end of the session.

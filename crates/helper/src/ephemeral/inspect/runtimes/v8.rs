@@ -1,8 +1,8 @@
 //! Sampling heap profiles of V8, which count the living objects by the stack that has allocated them.
 
-use std::io;
+use std::{collections::BTreeMap, io};
 
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use soak_pprof::Frame;
 
 use super::{super::tracker::Snapshot, site_name};
@@ -33,8 +33,25 @@ struct Node {
 struct CallFrame {
     function_name: String,
     url: String,
-    /// Line of the start of the function, from 0.
-    line_number: i64,
+    #[serde(flatten)]
+    location: Location,
+}
+
+/// Start of a function. Lines and columns count from 0.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Location {
+    pub script_id: String,
+    pub line_number: i64,
+    pub column_number: i64,
+}
+
+/// Bytes that a function holds.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Sizes {
+    /// Including the functions of Node.js and V8 that it calls.
+    pub own: f64,
+    pub with_callees: f64,
 }
 
 /// Parses a message of the debugger, which can be deeper than `serde_json` allows by default.
@@ -62,17 +79,44 @@ impl Sampled {
     pub(super) fn add_to(&self, snapshot: &mut Snapshot<'_>) {
         self.profile.head.children.iter().for_each(|node| node.add_to(snapshot, &mut Vec::new()));
     }
+
+    /// Returns the sizes of the functions of the program.
+    pub(super) fn functions(&self) -> BTreeMap<Location, Sizes> {
+        let mut functions = BTreeMap::new();
+        self.profile.head.count(&mut functions);
+        functions
+    }
+}
+
+fn is_program(file: &str) -> bool {
+    !file.is_empty() && !file.starts_with("node:")
 }
 
 impl Node {
+    /// Adds the functions of the program at and below this node. Returns the sizes that count for its caller.
+    fn count(&self, functions: &mut BTreeMap<Location, Sizes>) -> Sizes {
+        let add = |one: Sizes, other: Sizes| Sizes {
+            own: one.own + other.own,
+            with_callees: one.with_callees + other.with_callees,
+        };
+        let start = Sizes { own: self.self_size, with_callees: self.self_size };
+        let sizes = self.children.iter().map(|child| child.count(functions)).fold(start, add);
+        if !is_program(&self.call_frame.url) {
+            return sizes;
+        }
+        let total = functions.entry(self.call_frame.location.clone()).or_default();
+        *total = add(*total, sizes);
+        Sizes { own: 0.0, ..sizes }
+    }
+
     /// Adds this node and its children. `frames` are its callers, innermost first.
     fn add_to<'a>(&'a self, snapshot: &mut Snapshot<'_>, frames: &mut Vec<Frame<'a>>) {
-        let CallFrame { function_name, url, line_number } = &self.call_frame;
+        let CallFrame { function_name, url, location: Location { line_number, .. } } = &self.call_frame;
         let function = if function_name.is_empty() { "anonymous function" } else { function_name };
         let (file, line) = (url.trim_start_matches("file://"), line_number.saturating_add(1).try_into().unwrap_or(0));
         frames.insert(0, Frame { function: function.into(), file: file.into(), line });
         if self.self_size > 0.0 {
-            let own = frames.iter().find(|frame| !frame.file.is_empty() && !frame.file.starts_with("node:"));
+            let own = frames.iter().find(|frame| is_program(&frame.file));
             snapshot.add_stack(&site_name(own.unwrap_or(&frames[0])), own.is_none(), self.self_size, frames);
         }
         self.children.iter().for_each(|child| child.add_to(snapshot, frames));
