@@ -2,7 +2,9 @@
 
 use std::{
     fs,
+    io::BufReader,
     path::PathBuf,
+    process::Stdio,
     thread,
     time::{Duration, Instant},
 };
@@ -56,8 +58,10 @@ impl FinishedRun {
 
 /// Default time limit for a run.
 pub const LIMIT: Duration = Duration::from_mins(30);
-/// Time between two requests for the status of a run.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Time between two watches of a run.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Option that ends a watch, so that its caller can check the time.
+const WATCH_TIMEOUT: &str = "--request-timeout=1m";
 /// Directory for volumes in the manifests. It is replaced with the directory of the cluster.
 const VOLUMES: &str = "/var/lib/soak-examples";
 
@@ -93,31 +97,36 @@ pub fn follow(kubectl: &Kubectl, namespace: &str, name: &str, limit: Duration) -
     let start = Instant::now();
     let mut last = String::new();
     while start.elapsed() < limit {
-        let run = kubectl.json(&["get", "soakruns.soak.dev", name, "-n", namespace])?;
-        let status = &run["status"];
-        let line =
-            format!("{:<12} {:<6} {}", text(status, "phase"), text(status, "progress"), text(status, "currentStep"));
-        if line != last {
-            eprintln!("  {:>6.1}s  {line}", start.elapsed().as_secs_f64());
-            last = line;
+        // A new kubectl each second would take processor time from the measurements of the examples.
+        let arguments = ["get", "soakruns.soak.dev", name, "-n", namespace, "--watch", "-o=json", WATCH_TIMEOUT];
+        let mut watch = kubectl.command(&arguments).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+        let output = BufReader::new(watch.stdout.take().context("stdout is piped")?);
+        let runs = serde_json::Deserializer::from_reader(output).into_iter::<Value>().map_while(Result::ok);
+        let print = |status: &Value| {
+            let [phase, progress, step] = ["phase", "progress", "currentStep"].map(|field| text(status, field));
+            let line = format!("{phase:<12} {progress:<6} {step}");
+            if line != last {
+                eprintln!("  {:>6.1}s  {line}", start.elapsed().as_secs_f64());
+                last = line;
+            }
+        };
+        let finished = runs.map(|mut run| run["status"].take()).inspect(print).find(is_completed);
+        _ = watch.kill();
+        watch.wait()?;
+        if let Some(status) = finished {
+            let (reason, message) = (text(&status, "reason"), text(&status, "message"));
+            eprintln!("  {:>6.1}s  {reason}: {message}", start.elapsed().as_secs_f64());
+            return Ok(status);
         }
-        let completed = status["conditions"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .any(|it| it["type"] == "Completed" && it["status"] == "True");
-        if completed {
-            eprintln!(
-                "  {:>6.1}s  {}: {}",
-                start.elapsed().as_secs_f64(),
-                text(status, "reason"),
-                text(status, "message")
-            );
-            return Ok(status.clone());
-        }
-        thread::sleep(POLL_INTERVAL);
+        // This fails with the cause if the run is gone or the cluster is unreachable.
+        kubectl.run(&["get", "soakruns.soak.dev", name, "-n", namespace])?;
+        thread::sleep(RETRY_INTERVAL);
     }
     bail!("soakrun {namespace}/{name} did not finish within {} s", limit.as_secs())
+}
+
+fn is_completed(status: &Value) -> bool {
+    status["conditions"].as_array().into_iter().flatten().any(|it| it["type"] == "Completed" && it["status"] == "True")
 }
 
 /// Returns the steps in records of cycles.
