@@ -2460,6 +2460,474 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                       maxItems: 128
                       type: array
+                    grpc:
+                      description: Unary gRPC calls for the built-in generator.
+                      nullable: true
+                      properties:
+                        address:
+                          description: Host and port of the server, such as `orders:50051`.
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        auth:
+                          description: Credentials of all calls.
+                          nullable: true
+                          properties:
+                            basic:
+                              description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            bearerToken:
+                              description: Secret with a bearer token.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                            oauth2:
+                              description: Client credentials with which each worker gets and renews a token.
+                              nullable: true
+                              properties:
+                                audience:
+                                  description: Audience of the token, which some servers require.
+                                  maxLength: 2048
+                                  minLength: 1
+                                  nullable: true
+                                  type: string
+                                clientId:
+                                  description: ID of the client.
+                                  maxLength: 1024
+                                  minLength: 1
+                                  nullable: true
+                                  type: string
+                                clientIdFrom:
+                                  description: Secret or ConfigMap with the ID of the client.
+                                  nullable: true
+                                  properties:
+                                    configMapKeyRef:
+                                      description: Key of a ConfigMap.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                    secretKeyRef:
+                                      description: Key of a Secret.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                  type: object
+                                clientSecretFrom:
+                                  description: Secret with the secret of the client.
+                                  properties:
+                                    configMapKeyRef:
+                                      description: Key of a ConfigMap.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                    secretKeyRef:
+                                      description: Key of a Secret.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                  type: object
+                                scopes:
+                                  description: Scopes of the token.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 32
+                                  type: array
+                                tokenUrl:
+                                  description: URL of the token endpoint.
+                                  maxLength: 2048
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - clientSecretFrom
+                              - tokenUrl
+                              type: object
+                          type: object
+                        connectionLifetime:
+                          description: Maximum age of a connection, as for `http`. Defaults to 30s.
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                        descriptorSetFrom:
+                          description: ConfigMap or Secret with the output of `protoc --include_imports --descriptor_set_out`. If unset, the workers use the reflection of the server. The health check needs neither.
+                          nullable: true
+                          properties:
+                            configMapKeyRef:
+                              description: Key of a ConfigMap.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the data of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            secretKeyRef:
+                              description: Key of a Secret.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the data of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                        headers:
+                          description: Metadata of all calls.
+                          items:
+                            description: HTTP header. Exactly one of `value` and `valueFrom` is set.
+                            properties:
+                              name:
+                                description: Name of the header.
+                                maxLength: 256
+                                minLength: 1
+                                type: string
+                              value:
+                                description: Value of the header.
+                                maxLength: 4096
+                                nullable: true
+                                type: string
+                              valueFrom:
+                                description: Secret or ConfigMap with the value of the header.
+                                nullable: true
+                                properties:
+                                  configMapKeyRef:
+                                    description: Key of a ConfigMap.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                  secretKeyRef:
+                                    description: Key of a Secret.
+                                    nullable: true
+                                    properties:
+                                      key:
+                                        description: Key in the data of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                      name:
+                                        description: Name of the object.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                type: object
+                            required:
+                            - name
+                            type: object
+                          maxItems: 32
+                          type: array
+                        maxInFlight:
+                          description: Maximum number of concurrent calls from one worker. Defaults to 1,000.
+                          maximum: 100000.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        requests:
+                          description: Calls to send, each as often as its weight says.
+                          items:
+                            description: Unary call of gRPC.
+                            properties:
+                              body:
+                                description: Message as JSON. Defaults to `{}`.
+                                maxLength: 65536
+                                nullable: true
+                                type: string
+                              bodyContains:
+                                description: String that a response must contain as JSON without spaces.
+                                maxLength: 4096
+                                minLength: 1
+                                nullable: true
+                                type: string
+                              expectedStatus:
+                                description: Status codes with which the call succeeds, such as `OK` and `NotFound`. Defaults to `OK`.
+                                items:
+                                  maxLength: 32
+                                  type: string
+                                maxItems: 17
+                                type: array
+                              method:
+                                description: Full name of the method, such as `shop.Orders/Get`. `grpc.health.v1.Health/Check` succeeds only if the server is `SERVING`.
+                                maxLength: 1024
+                                minLength: 1
+                                type: string
+                              name:
+                                description: Name of the call. Checks read its results as `loads.LOAD.requests.NAME`.
+                                maxLength: 40
+                                minLength: 1
+                                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                type: string
+                              weight:
+                                description: Frequency of the call in relation to the others. Defaults to 1.
+                                maximum: 1000000.0
+                                minimum: 1.0
+                                nullable: true
+                                type: integer
+                            required:
+                            - method
+                            - name
+                            type: object
+                          maxItems: 32
+                          minItems: 1
+                          type: array
+                        timeout:
+                          description: Maximum time from the planned start of a call to its end. Defaults to 10s.
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                        tls:
+                          description: Certificates. If unset, the connections don't use TLS; `{}` trusts the public authorities.
+                          nullable: true
+                          properties:
+                            caBundle:
+                              description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                              maxLength: 65536
+                              nullable: true
+                              type: string
+                            caBundleFrom:
+                              description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                            clientCertificate:
+                              description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            insecureSkipVerify:
+                              description: Whether to accept any certificate of the server, such as a self-signed one.
+                              type: boolean
+                            serverName:
+                              description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                          type: object
+                        variables:
+                          description: Values that change with each call. Bodies contain them as `$(NAME)`.
+                          items:
+                            description: Value that changes with each request. Exactly one of `counter`, `random`, `values` and `uuid` is set.
+                            properties:
+                              counter:
+                                description: First value of a counter over all requests and workers of the load.
+                                format: int64
+                                nullable: true
+                                type: integer
+                              name:
+                                description: Name of the variable.
+                                maxLength: 63
+                                minLength: 1
+                                pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                                type: string
+                              random:
+                                description: Range of random whole numbers.
+                                nullable: true
+                                properties:
+                                  max:
+                                    description: Largest number.
+                                    format: int64
+                                    type: integer
+                                  min:
+                                    description: Smallest number.
+                                    format: int64
+                                    type: integer
+                                required:
+                                - max
+                                - min
+                                type: object
+                              uuid:
+                                description: Whether the value is a random UUID.
+                                type: boolean
+                              values:
+                                description: Strings of which each request gets a random one. They are escaped in a URL, and inserted as they are in a body.
+                                items:
+                                  maxLength: 32768
+                                  type: string
+                                maxItems: 1000
+                                type: array
+                            required:
+                            - name
+                            type: object
+                          maxItems: 16
+                          type: array
+                      required:
+                      - address
+                      - requests
+                      type: object
                     http:
                       description: Requests for the built-in generator, which needs no script or image.
                       nullable: true
@@ -2520,6 +2988,119 @@ spec:
                                   - key
                                   - name
                                   type: object
+                              type: object
+                            oauth2:
+                              description: Client credentials with which each worker gets and renews a token.
+                              nullable: true
+                              properties:
+                                audience:
+                                  description: Audience of the token, which some servers require.
+                                  maxLength: 2048
+                                  minLength: 1
+                                  nullable: true
+                                  type: string
+                                clientId:
+                                  description: ID of the client.
+                                  maxLength: 1024
+                                  minLength: 1
+                                  nullable: true
+                                  type: string
+                                clientIdFrom:
+                                  description: Secret or ConfigMap with the ID of the client.
+                                  nullable: true
+                                  properties:
+                                    configMapKeyRef:
+                                      description: Key of a ConfigMap.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                    secretKeyRef:
+                                      description: Key of a Secret.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                  type: object
+                                clientSecretFrom:
+                                  description: Secret with the secret of the client.
+                                  properties:
+                                    configMapKeyRef:
+                                      description: Key of a ConfigMap.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                    secretKeyRef:
+                                      description: Key of a Secret.
+                                      nullable: true
+                                      properties:
+                                        key:
+                                          description: Key in the data of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the object.
+                                          maxLength: 253
+                                          minLength: 1
+                                          type: string
+                                      required:
+                                      - key
+                                      - name
+                                      type: object
+                                  type: object
+                                scopes:
+                                  description: Scopes of the token.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 32
+                                  type: array
+                                tokenUrl:
+                                  description: URL of the token endpoint.
+                                  maxLength: 2048
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - clientSecretFrom
+                              - tokenUrl
                               type: object
                           type: object
                         connectionLifetime:
@@ -3027,7 +3608,7 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     rate:
-                      description: Number of requests per second that all workers together send with `http`. With `stages`, the rate at the start, which defaults to 0.
+                      description: Number of requests per second that all workers together send with `http`, `grpc` or `tcp`. With `stages`, the rate at the start, which defaults to 0.
                       maximum: 10000000.0
                       minimum: 0.0
                       nullable: true
@@ -3037,7 +3618,7 @@ spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                     stages:
-                      description: Changes of the rate of `http`, in order. The rate of the last stage continues until the load ends.
+                      description: Changes of `rate`, in order. The rate of the last stage continues until the load ends.
                       items:
                         description: Even change of the rate.
                         properties:
@@ -3062,6 +3643,190 @@ spec:
                       nullable: true
                       pattern: ^[0-9]+(\.[0-9]+)?%$
                       type: string
+                    tcp:
+                      description: Requests for the built-in generator that connect, send bytes and expect a reply.
+                      nullable: true
+                      properties:
+                        address:
+                          description: Host and port of the server, such as `cache:6379`.
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        encoding:
+                          description: Form in which bytes are written.
+                          enum:
+                          - Text
+                          - Hex
+                          nullable: true
+                          type: string
+                        maxInFlight:
+                          description: Maximum number of concurrent connections from one worker. Defaults to 1,000.
+                          maximum: 100000.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        requests:
+                          description: Requests to send, each as often as its weight says.
+                          items:
+                            description: Request over a new connection.
+                            properties:
+                              expect:
+                                description: Bytes that the reply must contain, such as `+PONG`. If unset, the request succeeds without a reply, even if the server hangs.
+                                maxLength: 4096
+                                minLength: 1
+                                nullable: true
+                                type: string
+                              name:
+                                description: Name of the request. Checks read its results as `loads.LOAD.requests.NAME`.
+                                maxLength: 40
+                                minLength: 1
+                                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                type: string
+                              send:
+                                description: Bytes to send, such as `"PING\r\n"` in double quotes.
+                                maxLength: 65536
+                                nullable: true
+                                type: string
+                              weight:
+                                description: Frequency of the request in relation to the others. Defaults to 1.
+                                maximum: 1000000.0
+                                minimum: 1.0
+                                nullable: true
+                                type: integer
+                            required:
+                            - name
+                            type: object
+                          maxItems: 32
+                          minItems: 1
+                          type: array
+                        timeout:
+                          description: Maximum time from the planned start of a request to its reply. Defaults to 10s.
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                        tls:
+                          description: Certificates. If unset, the connections don't use TLS; `{}` trusts the public authorities.
+                          nullable: true
+                          properties:
+                            caBundle:
+                              description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                              maxLength: 65536
+                              nullable: true
+                              type: string
+                            caBundleFrom:
+                              description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: Key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: Key of a Secret.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the data of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                            clientCertificate:
+                              description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                              nullable: true
+                              properties:
+                                secretName:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - secretName
+                              type: object
+                            insecureSkipVerify:
+                              description: Whether to accept any certificate of the server, such as a self-signed one.
+                              type: boolean
+                            serverName:
+                              description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                          type: object
+                        variables:
+                          description: Values that change with each request. `send` contains them as `$(NAME)`. Only for `Text`.
+                          items:
+                            description: Value that changes with each request. Exactly one of `counter`, `random`, `values` and `uuid` is set.
+                            properties:
+                              counter:
+                                description: First value of a counter over all requests and workers of the load.
+                                format: int64
+                                nullable: true
+                                type: integer
+                              name:
+                                description: Name of the variable.
+                                maxLength: 63
+                                minLength: 1
+                                pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                                type: string
+                              random:
+                                description: Range of random whole numbers.
+                                nullable: true
+                                properties:
+                                  max:
+                                    description: Largest number.
+                                    format: int64
+                                    type: integer
+                                  min:
+                                    description: Smallest number.
+                                    format: int64
+                                    type: integer
+                                required:
+                                - max
+                                - min
+                                type: object
+                              uuid:
+                                description: Whether the value is a random UUID.
+                                type: boolean
+                              values:
+                                description: Strings of which each request gets a random one. They are escaped in a URL, and inserted as they are in a body.
+                                items:
+                                  maxLength: 32768
+                                  type: string
+                                maxItems: 1000
+                                type: array
+                            required:
+                            - name
+                            type: object
+                          maxItems: 16
+                          type: array
+                      required:
+                      - address
+                      - requests
+                      type: object
                     template:
                       description: Pod template of the workers with `metadata` and `spec`, for fields such as `nodeSelector` and `imagePullSecrets`.
                       type: object
@@ -4736,6 +5501,474 @@ spec:
                                   x-kubernetes-preserve-unknown-fields: true
                                 maxItems: 128
                                 type: array
+                              grpc:
+                                description: Unary gRPC calls for the built-in generator.
+                                nullable: true
+                                properties:
+                                  address:
+                                    description: Host and port of the server, such as `orders:50051`.
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  auth:
+                                    description: Credentials of all calls.
+                                    nullable: true
+                                    properties:
+                                      basic:
+                                        description: Secret with the keys `username` and `password`, like those of the type `kubernetes.io/basic-auth`.
+                                        nullable: true
+                                        properties:
+                                          secretName:
+                                            description: Name of the Secret.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - secretName
+                                        type: object
+                                      bearerToken:
+                                        description: Secret with a bearer token.
+                                        nullable: true
+                                        properties:
+                                          configMapKeyRef:
+                                            description: Key of a ConfigMap.
+                                            nullable: true
+                                            properties:
+                                              key:
+                                                description: Key in the data of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                              name:
+                                                description: Name of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                            required:
+                                            - key
+                                            - name
+                                            type: object
+                                          secretKeyRef:
+                                            description: Key of a Secret.
+                                            nullable: true
+                                            properties:
+                                              key:
+                                                description: Key in the data of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                              name:
+                                                description: Name of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                            required:
+                                            - key
+                                            - name
+                                            type: object
+                                        type: object
+                                      oauth2:
+                                        description: Client credentials with which each worker gets and renews a token.
+                                        nullable: true
+                                        properties:
+                                          audience:
+                                            description: Audience of the token, which some servers require.
+                                            maxLength: 2048
+                                            minLength: 1
+                                            nullable: true
+                                            type: string
+                                          clientId:
+                                            description: ID of the client.
+                                            maxLength: 1024
+                                            minLength: 1
+                                            nullable: true
+                                            type: string
+                                          clientIdFrom:
+                                            description: Secret or ConfigMap with the ID of the client.
+                                            nullable: true
+                                            properties:
+                                              configMapKeyRef:
+                                                description: Key of a ConfigMap.
+                                                nullable: true
+                                                properties:
+                                                  key:
+                                                    description: Key in the data of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                  name:
+                                                    description: Name of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                required:
+                                                - key
+                                                - name
+                                                type: object
+                                              secretKeyRef:
+                                                description: Key of a Secret.
+                                                nullable: true
+                                                properties:
+                                                  key:
+                                                    description: Key in the data of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                  name:
+                                                    description: Name of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                required:
+                                                - key
+                                                - name
+                                                type: object
+                                            type: object
+                                          clientSecretFrom:
+                                            description: Secret with the secret of the client.
+                                            properties:
+                                              configMapKeyRef:
+                                                description: Key of a ConfigMap.
+                                                nullable: true
+                                                properties:
+                                                  key:
+                                                    description: Key in the data of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                  name:
+                                                    description: Name of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                required:
+                                                - key
+                                                - name
+                                                type: object
+                                              secretKeyRef:
+                                                description: Key of a Secret.
+                                                nullable: true
+                                                properties:
+                                                  key:
+                                                    description: Key in the data of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                  name:
+                                                    description: Name of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                required:
+                                                - key
+                                                - name
+                                                type: object
+                                            type: object
+                                          scopes:
+                                            description: Scopes of the token.
+                                            items:
+                                              maxLength: 1024
+                                              type: string
+                                            maxItems: 32
+                                            type: array
+                                          tokenUrl:
+                                            description: URL of the token endpoint.
+                                            maxLength: 2048
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - clientSecretFrom
+                                        - tokenUrl
+                                        type: object
+                                    type: object
+                                  connectionLifetime:
+                                    description: Maximum age of a connection, as for `http`. Defaults to 30s.
+                                    maxLength: 32
+                                    nullable: true
+                                    type: string
+                                  descriptorSetFrom:
+                                    description: ConfigMap or Secret with the output of `protoc --include_imports --descriptor_set_out`. If unset, the workers use the reflection of the server. The health check needs neither.
+                                    nullable: true
+                                    properties:
+                                      configMapKeyRef:
+                                        description: Key of a ConfigMap.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                      secretKeyRef:
+                                        description: Key of a Secret.
+                                        nullable: true
+                                        properties:
+                                          key:
+                                            description: Key in the data of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                          name:
+                                            description: Name of the object.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - key
+                                        - name
+                                        type: object
+                                    type: object
+                                  headers:
+                                    description: Metadata of all calls.
+                                    items:
+                                      description: HTTP header. Exactly one of `value` and `valueFrom` is set.
+                                      properties:
+                                        name:
+                                          description: Name of the header.
+                                          maxLength: 256
+                                          minLength: 1
+                                          type: string
+                                        value:
+                                          description: Value of the header.
+                                          maxLength: 4096
+                                          nullable: true
+                                          type: string
+                                        valueFrom:
+                                          description: Secret or ConfigMap with the value of the header.
+                                          nullable: true
+                                          properties:
+                                            configMapKeyRef:
+                                              description: Key of a ConfigMap.
+                                              nullable: true
+                                              properties:
+                                                key:
+                                                  description: Key in the data of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                                name:
+                                                  description: Name of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                              required:
+                                              - key
+                                              - name
+                                              type: object
+                                            secretKeyRef:
+                                              description: Key of a Secret.
+                                              nullable: true
+                                              properties:
+                                                key:
+                                                  description: Key in the data of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                                name:
+                                                  description: Name of the object.
+                                                  maxLength: 253
+                                                  minLength: 1
+                                                  type: string
+                                              required:
+                                              - key
+                                              - name
+                                              type: object
+                                          type: object
+                                      required:
+                                      - name
+                                      type: object
+                                    maxItems: 32
+                                    type: array
+                                  maxInFlight:
+                                    description: Maximum number of concurrent calls from one worker. Defaults to 1,000.
+                                    maximum: 100000.0
+                                    minimum: 1.0
+                                    nullable: true
+                                    type: integer
+                                  requests:
+                                    description: Calls to send, each as often as its weight says.
+                                    items:
+                                      description: Unary call of gRPC.
+                                      properties:
+                                        body:
+                                          description: Message as JSON. Defaults to `{}`.
+                                          maxLength: 65536
+                                          nullable: true
+                                          type: string
+                                        bodyContains:
+                                          description: String that a response must contain as JSON without spaces.
+                                          maxLength: 4096
+                                          minLength: 1
+                                          nullable: true
+                                          type: string
+                                        expectedStatus:
+                                          description: Status codes with which the call succeeds, such as `OK` and `NotFound`. Defaults to `OK`.
+                                          items:
+                                            maxLength: 32
+                                            type: string
+                                          maxItems: 17
+                                          type: array
+                                        method:
+                                          description: Full name of the method, such as `shop.Orders/Get`. `grpc.health.v1.Health/Check` succeeds only if the server is `SERVING`.
+                                          maxLength: 1024
+                                          minLength: 1
+                                          type: string
+                                        name:
+                                          description: Name of the call. Checks read its results as `loads.LOAD.requests.NAME`.
+                                          maxLength: 40
+                                          minLength: 1
+                                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                          type: string
+                                        weight:
+                                          description: Frequency of the call in relation to the others. Defaults to 1.
+                                          maximum: 1000000.0
+                                          minimum: 1.0
+                                          nullable: true
+                                          type: integer
+                                      required:
+                                      - method
+                                      - name
+                                      type: object
+                                    maxItems: 32
+                                    minItems: 1
+                                    type: array
+                                  timeout:
+                                    description: Maximum time from the planned start of a call to its end. Defaults to 10s.
+                                    maxLength: 32
+                                    nullable: true
+                                    type: string
+                                  tls:
+                                    description: Certificates. If unset, the connections don't use TLS; `{}` trusts the public authorities.
+                                    nullable: true
+                                    properties:
+                                      caBundle:
+                                        description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                                        maxLength: 65536
+                                        nullable: true
+                                        type: string
+                                      caBundleFrom:
+                                        description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                                        nullable: true
+                                        properties:
+                                          configMapKeyRef:
+                                            description: Key of a ConfigMap.
+                                            nullable: true
+                                            properties:
+                                              key:
+                                                description: Key in the data of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                              name:
+                                                description: Name of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                            required:
+                                            - key
+                                            - name
+                                            type: object
+                                          secretKeyRef:
+                                            description: Key of a Secret.
+                                            nullable: true
+                                            properties:
+                                              key:
+                                                description: Key in the data of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                              name:
+                                                description: Name of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                            required:
+                                            - key
+                                            - name
+                                            type: object
+                                        type: object
+                                      clientCertificate:
+                                        description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                                        nullable: true
+                                        properties:
+                                          secretName:
+                                            description: Name of the Secret.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - secretName
+                                        type: object
+                                      insecureSkipVerify:
+                                        description: Whether to accept any certificate of the server, such as a self-signed one.
+                                        type: boolean
+                                      serverName:
+                                        description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                                        maxLength: 253
+                                        minLength: 1
+                                        nullable: true
+                                        type: string
+                                    type: object
+                                  variables:
+                                    description: Values that change with each call. Bodies contain them as `$(NAME)`.
+                                    items:
+                                      description: Value that changes with each request. Exactly one of `counter`, `random`, `values` and `uuid` is set.
+                                      properties:
+                                        counter:
+                                          description: First value of a counter over all requests and workers of the load.
+                                          format: int64
+                                          nullable: true
+                                          type: integer
+                                        name:
+                                          description: Name of the variable.
+                                          maxLength: 63
+                                          minLength: 1
+                                          pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                                          type: string
+                                        random:
+                                          description: Range of random whole numbers.
+                                          nullable: true
+                                          properties:
+                                            max:
+                                              description: Largest number.
+                                              format: int64
+                                              type: integer
+                                            min:
+                                              description: Smallest number.
+                                              format: int64
+                                              type: integer
+                                          required:
+                                          - max
+                                          - min
+                                          type: object
+                                        uuid:
+                                          description: Whether the value is a random UUID.
+                                          type: boolean
+                                        values:
+                                          description: Strings of which each request gets a random one. They are escaped in a URL, and inserted as they are in a body.
+                                          items:
+                                            maxLength: 32768
+                                            type: string
+                                          maxItems: 1000
+                                          type: array
+                                      required:
+                                      - name
+                                      type: object
+                                    maxItems: 16
+                                    type: array
+                                required:
+                                - address
+                                - requests
+                                type: object
                               http:
                                 description: Requests for the built-in generator, which needs no script or image.
                                 nullable: true
@@ -4796,6 +6029,119 @@ spec:
                                             - key
                                             - name
                                             type: object
+                                        type: object
+                                      oauth2:
+                                        description: Client credentials with which each worker gets and renews a token.
+                                        nullable: true
+                                        properties:
+                                          audience:
+                                            description: Audience of the token, which some servers require.
+                                            maxLength: 2048
+                                            minLength: 1
+                                            nullable: true
+                                            type: string
+                                          clientId:
+                                            description: ID of the client.
+                                            maxLength: 1024
+                                            minLength: 1
+                                            nullable: true
+                                            type: string
+                                          clientIdFrom:
+                                            description: Secret or ConfigMap with the ID of the client.
+                                            nullable: true
+                                            properties:
+                                              configMapKeyRef:
+                                                description: Key of a ConfigMap.
+                                                nullable: true
+                                                properties:
+                                                  key:
+                                                    description: Key in the data of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                  name:
+                                                    description: Name of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                required:
+                                                - key
+                                                - name
+                                                type: object
+                                              secretKeyRef:
+                                                description: Key of a Secret.
+                                                nullable: true
+                                                properties:
+                                                  key:
+                                                    description: Key in the data of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                  name:
+                                                    description: Name of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                required:
+                                                - key
+                                                - name
+                                                type: object
+                                            type: object
+                                          clientSecretFrom:
+                                            description: Secret with the secret of the client.
+                                            properties:
+                                              configMapKeyRef:
+                                                description: Key of a ConfigMap.
+                                                nullable: true
+                                                properties:
+                                                  key:
+                                                    description: Key in the data of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                  name:
+                                                    description: Name of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                required:
+                                                - key
+                                                - name
+                                                type: object
+                                              secretKeyRef:
+                                                description: Key of a Secret.
+                                                nullable: true
+                                                properties:
+                                                  key:
+                                                    description: Key in the data of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                  name:
+                                                    description: Name of the object.
+                                                    maxLength: 253
+                                                    minLength: 1
+                                                    type: string
+                                                required:
+                                                - key
+                                                - name
+                                                type: object
+                                            type: object
+                                          scopes:
+                                            description: Scopes of the token.
+                                            items:
+                                              maxLength: 1024
+                                              type: string
+                                            maxItems: 32
+                                            type: array
+                                          tokenUrl:
+                                            description: URL of the token endpoint.
+                                            maxLength: 2048
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - clientSecretFrom
+                                        - tokenUrl
                                         type: object
                                     type: object
                                   connectionLifetime:
@@ -5295,7 +6641,7 @@ spec:
                                 pattern: ^[0-9]+(\.[0-9]+)?%$
                                 type: string
                               rate:
-                                description: Number of requests per second that all workers together send with `http`. With `stages`, the rate at the start, which defaults to 0.
+                                description: Number of requests per second that all workers together send with `http`, `grpc` or `tcp`. With `stages`, the rate at the start, which defaults to 0.
                                 maximum: 10000000.0
                                 minimum: 0.0
                                 nullable: true
@@ -5306,7 +6652,7 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               stages:
-                                description: Changes of the rate of `http`, in order. The rate of the last stage continues until the load ends.
+                                description: Changes of `rate`, in order. The rate of the last stage continues until the load ends.
                                 items:
                                   description: Even change of the rate.
                                   properties:
@@ -5331,6 +6677,190 @@ spec:
                                 nullable: true
                                 pattern: ^[0-9]+(\.[0-9]+)?%$
                                 type: string
+                              tcp:
+                                description: Requests for the built-in generator that connect, send bytes and expect a reply.
+                                nullable: true
+                                properties:
+                                  address:
+                                    description: Host and port of the server, such as `cache:6379`.
+                                    maxLength: 1024
+                                    minLength: 1
+                                    type: string
+                                  encoding:
+                                    description: Form in which bytes are written.
+                                    enum:
+                                    - Text
+                                    - Hex
+                                    nullable: true
+                                    type: string
+                                  maxInFlight:
+                                    description: Maximum number of concurrent connections from one worker. Defaults to 1,000.
+                                    maximum: 100000.0
+                                    minimum: 1.0
+                                    nullable: true
+                                    type: integer
+                                  requests:
+                                    description: Requests to send, each as often as its weight says.
+                                    items:
+                                      description: Request over a new connection.
+                                      properties:
+                                        expect:
+                                          description: Bytes that the reply must contain, such as `+PONG`. If unset, the request succeeds without a reply, even if the server hangs.
+                                          maxLength: 4096
+                                          minLength: 1
+                                          nullable: true
+                                          type: string
+                                        name:
+                                          description: Name of the request. Checks read its results as `loads.LOAD.requests.NAME`.
+                                          maxLength: 40
+                                          minLength: 1
+                                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                          type: string
+                                        send:
+                                          description: Bytes to send, such as `"PING\r\n"` in double quotes.
+                                          maxLength: 65536
+                                          nullable: true
+                                          type: string
+                                        weight:
+                                          description: Frequency of the request in relation to the others. Defaults to 1.
+                                          maximum: 1000000.0
+                                          minimum: 1.0
+                                          nullable: true
+                                          type: integer
+                                      required:
+                                      - name
+                                      type: object
+                                    maxItems: 32
+                                    minItems: 1
+                                    type: array
+                                  timeout:
+                                    description: Maximum time from the planned start of a request to its reply. Defaults to 10s.
+                                    maxLength: 32
+                                    nullable: true
+                                    type: string
+                                  tls:
+                                    description: Certificates. If unset, the connections don't use TLS; `{}` trusts the public authorities.
+                                    nullable: true
+                                    properties:
+                                      caBundle:
+                                        description: PEM certificates of the certificate authorities that are trusted in addition to the public ones.
+                                        maxLength: 65536
+                                        nullable: true
+                                        type: string
+                                      caBundleFrom:
+                                        description: Secret or ConfigMap with these certificates, instead of `caBundle`.
+                                        nullable: true
+                                        properties:
+                                          configMapKeyRef:
+                                            description: Key of a ConfigMap.
+                                            nullable: true
+                                            properties:
+                                              key:
+                                                description: Key in the data of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                              name:
+                                                description: Name of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                            required:
+                                            - key
+                                            - name
+                                            type: object
+                                          secretKeyRef:
+                                            description: Key of a Secret.
+                                            nullable: true
+                                            properties:
+                                              key:
+                                                description: Key in the data of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                              name:
+                                                description: Name of the object.
+                                                maxLength: 253
+                                                minLength: 1
+                                                type: string
+                                            required:
+                                            - key
+                                            - name
+                                            type: object
+                                        type: object
+                                      clientCertificate:
+                                        description: Secret with the certificate of the client in `tls.crt` and its key in `tls.key`, like those of the type `kubernetes.io/tls`.
+                                        nullable: true
+                                        properties:
+                                          secretName:
+                                            description: Name of the Secret.
+                                            maxLength: 253
+                                            minLength: 1
+                                            type: string
+                                        required:
+                                        - secretName
+                                        type: object
+                                      insecureSkipVerify:
+                                        description: Whether to accept any certificate of the server, such as a self-signed one.
+                                        type: boolean
+                                      serverName:
+                                        description: Name that the certificate of the server must have. Defaults to the host of the URL.
+                                        maxLength: 253
+                                        minLength: 1
+                                        nullable: true
+                                        type: string
+                                    type: object
+                                  variables:
+                                    description: Values that change with each request. `send` contains them as `$(NAME)`. Only for `Text`.
+                                    items:
+                                      description: Value that changes with each request. Exactly one of `counter`, `random`, `values` and `uuid` is set.
+                                      properties:
+                                        counter:
+                                          description: First value of a counter over all requests and workers of the load.
+                                          format: int64
+                                          nullable: true
+                                          type: integer
+                                        name:
+                                          description: Name of the variable.
+                                          maxLength: 63
+                                          minLength: 1
+                                          pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                                          type: string
+                                        random:
+                                          description: Range of random whole numbers.
+                                          nullable: true
+                                          properties:
+                                            max:
+                                              description: Largest number.
+                                              format: int64
+                                              type: integer
+                                            min:
+                                              description: Smallest number.
+                                              format: int64
+                                              type: integer
+                                          required:
+                                          - max
+                                          - min
+                                          type: object
+                                        uuid:
+                                          description: Whether the value is a random UUID.
+                                          type: boolean
+                                        values:
+                                          description: Strings of which each request gets a random one. They are escaped in a URL, and inserted as they are in a body.
+                                          items:
+                                            maxLength: 32768
+                                            type: string
+                                          maxItems: 1000
+                                          type: array
+                                      required:
+                                      - name
+                                      type: object
+                                    maxItems: 16
+                                    type: array
+                                required:
+                                - address
+                                - requests
+                                type: object
                               template:
                                 description: Pod template of the workers with `metadata` and `spec`, for fields such as `nodeSelector` and `imagePullSecrets`.
                                 nullable: true

@@ -1,10 +1,10 @@
 //! Configuration of a worker. The operator writes it, with all defaults applied. It contains no secret values.
 
-use std::{collections::BTreeMap, env, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, env, fs, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-/// Default of [`Http::connection_lifetime`].
+/// Default of [`BuiltIn::connection_lifetime`].
 pub const DEFAULT_CONNECTION_LIFETIME: Duration = Duration::from_secs(30);
 
 /// Configuration of a worker.
@@ -69,7 +69,7 @@ impl Config {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Generator {
-    Http(Box<Http>),
+    BuiltIn(Box<BuiltIn>),
     K6(K6),
     Locust(Locust),
 }
@@ -77,7 +77,7 @@ pub enum Generator {
 impl Generator {
     pub(crate) const fn script(&self) -> Option<&Script> {
         match self {
-            Self::Http(_) => None,
+            Self::BuiltIn(_) => None,
             Self::K6(K6 { script, .. }) | Self::Locust(Locust { script, .. }) => Some(script),
         }
     }
@@ -88,8 +88,11 @@ impl Generator {
 #[serde(rename_all = "camelCase")]
 pub enum Text {
     Value(String),
-    /// Name of the environment variable that has the string.
-    Env(String),
+    /// Key of a Secret or a ConfigMap. The kubelet keeps the file current. The variable has the value at the start of the pod.
+    Mounted {
+        variable: String,
+        file: PathBuf,
+    },
 }
 
 impl Text {
@@ -97,9 +100,9 @@ impl Text {
     pub(crate) fn read(&self) -> Result<String, String> {
         match self {
             Self::Value(value) => Ok(value.clone()),
-            Self::Env(name) => match env::var(name) {
+            Self::Mounted { variable, file } => match fs::read_to_string(file).or_else(|_| env::var(variable)) {
                 Ok(value) => Ok(value.trim_end_matches(['\r', '\n']).to_owned()),
-                Err(_) => Err(format!("the variable {name} must be set to a string in UTF-8")),
+                Err(_) => Err(format!("the variable {variable} must be set to a string in UTF-8")),
             },
         }
     }
@@ -108,7 +111,7 @@ impl Text {
 /// Configuration of the built-in generator.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Http {
+pub struct BuiltIn {
     /// Requests per second of all workers at the start.
     pub rate: u32,
     /// Rates to which the load changes, each with the duration of the change. The last rate continues.
@@ -116,8 +119,11 @@ pub struct Http {
     pub requests: Vec<Request>,
     pub variables: BTreeMap<String, Variable>,
     pub auth: Option<Auth>,
-    pub tls: Tls,
-    pub is_http2: bool,
+    /// Certificates. With gRPC and TCP, they also turn TLS on.
+    pub tls: Option<Tls>,
+    pub protocol: Protocol,
+    /// Files of all [`Text`]s.
+    pub mounted: Vec<PathBuf>,
     pub timeout: Duration,
     /// Maximum number of concurrent requests to one server.
     pub max_in_flight: u32,
@@ -125,7 +131,7 @@ pub struct Http {
     pub connection_lifetime: Duration,
 }
 
-impl Http {
+impl BuiltIn {
     /// Returns the defaults of a load that sends one GET.
     pub fn get(url: String, rate: u32) -> Self {
         Self {
@@ -134,12 +140,35 @@ impl Http {
             requests: vec![Request { name: "home".into(), weight: 1, method: "GET".into(), url, ..Request::default() }],
             variables: BTreeMap::new(),
             auth: None,
-            tls: Tls::default(),
-            is_http2: false,
+            tls: None,
+            protocol: Protocol::Http1,
+            mounted: Vec::new(),
             timeout: Duration::from_secs(10),
             max_in_flight: 1_000,
             connection_lifetime: DEFAULT_CONNECTION_LIFETIME,
         }
+    }
+}
+
+/// Protocol of the built-in generator.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
+pub enum Protocol {
+    Http1,
+    Http2,
+    Grpc {
+        /// File that describes the messages. If unset, the server does.
+        descriptor_set: Option<PathBuf>,
+    },
+    Tcp {
+        /// Whether the bytes are written as hexadecimal digits.
+        is_hex: bool,
+    },
+}
+
+impl Protocol {
+    pub(crate) const fn is_http2(&self) -> bool {
+        matches!(self, Self::Http2 | Self::Grpc { .. })
     }
 }
 
@@ -149,12 +178,14 @@ impl Http {
 pub struct Request {
     pub name: String,
     pub weight: u32,
+    /// Method of HTTP or gRPC.
     pub method: String,
+    /// URL, or `HOST:PORT` for gRPC and TCP.
     pub url: String,
     /// Names and values. A header replaces an earlier one with the same name.
     pub headers: Vec<(String, Text)>,
     pub body: String,
-    /// Statuses with which the request succeeds. If empty, those below 400.
+    /// Statuses with which the request succeeds. If empty, those below 400, or `OK` for gRPC.
     pub expected_status: Vec<u16>,
     pub body_contains: Option<String>,
 }
@@ -179,6 +210,18 @@ pub enum Auth {
     Bearer(Text),
     /// User name and password.
     Basic(Text, Text),
+    OAuth2(Box<OAuth2>),
+}
+
+/// Client credentials of OAuth 2.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct OAuth2 {
+    pub token_url: String,
+    pub client_id: Text,
+    pub client_secret: Text,
+    pub scopes: Vec<String>,
+    pub audience: Option<String>,
 }
 
 /// Certificates in the PEM format.

@@ -1,14 +1,14 @@
 //! Program that runs in the worker pods of a load. It is part of the operator's binary, and uses no Kubernetes API.
 //!
 //! A worker reads its [`Config`], runs one generator, and prints a [`Tick`](soak_analysis::load::Tick) each second. The generators are the
-//! built-in one in `http`, and k6 and Locust in `script`. All of them report to the same `Recorder`, so their results have one format.
+//! built-in one in `built_in`, and k6 and Locust in `script`. All of them report to the same `Recorder`, so their results have one format.
 //! Everything runs on one thread.
 //!
 //! This crate may use `soak-analysis`, but no client of a cluster.
 
 pub mod config;
 
-mod http;
+mod built_in;
 mod recorder;
 mod script;
 mod stop;
@@ -23,7 +23,7 @@ use script::environment;
 use soak_analysis::load::{End, Tick};
 use stop::Stop;
 
-pub use http::{RequestError, check_request};
+pub use built_in::{RequestError, check_request};
 
 /// Runs a worker with the configuration in a file. The exit code is 0 unless the load can't be sent.
 pub fn main(config: &Path) -> ExitCode {
@@ -62,7 +62,7 @@ pub fn run(config: &Config, report: impl Fn(&Tick) + 'static) -> End {
                 environment::prepare(script, config.directory.as_deref())?;
             }
             match &config.generator {
-                Generator::Http(http) => http::run(config, http, &recorder, stop).await,
+                Generator::BuiltIn(load) => built_in::run(config, load, &recorder, stop).await,
                 Generator::K6(k6) => {
                     script::run(config, script::K6::new(config, k6, &recorder).await?, &recorder, stop).await
                 }

@@ -37,6 +37,42 @@ loads:
     resources: {requests: {cpu: 200m, memory: 32Mi}}
     template:
       spec: {nodeSelector: {pool: load}}
+  - name: orders
+    rate: 100
+    grpc:
+      address: orders:50051
+      requests:
+        - name: get
+          method: shop.Orders/Get
+          weight: 9
+          body: '{"id": $(id)}'
+          expectedStatus: [OK, NotFound]
+          bodyContains: '"state":"PAID"'
+        - {name: health, method: grpc.health.v1.Health/Check}
+      descriptorSetFrom: {configMapKeyRef: {name: shop-api, key: shop.pb}}    # if the server has no reflection
+      variables: [{name: id, random: {min: 1, max: 1000}}]
+      headers: [{name: tenant, value: soak}]
+      auth:
+        oauth2:
+          tokenUrl: https://login.example.com/oauth/token
+          clientId: soak                         # or clientIdFrom: {secretKeyRef: ...}
+          clientSecretFrom: {secretKeyRef: {name: shop-client, key: secret}}
+          scopes: [orders.read]
+          audience: https://shop.example.com
+      tls: {}
+      timeout: 2s
+      maxInFlight: 200
+      connectionLifetime: 1m
+  - name: cache
+    rate: 100
+    tcp:
+      address: cache:6379
+      requests: [{name: count, weight: 1, send: "INCR key-$(id)\r\n", expect: ":"}]
+      variables: [{name: id, random: {min: 1, max: 1000}}]
+      encoding: Text
+      tls: {serverName: cache.example.com}
+      timeout: 1s
+      maxInFlight: 50
   - name: checkout
     env: [{name: BASE_URL, value: "http://shop"}]
     k6:

@@ -7,7 +7,7 @@
     warmUp: 10s
     minShare: 95%
     stopAtFailureRate: 50%
-    http:                                        # or k6: {...}, or locust: {...}
+    http:                                        # or grpc: {...}, tcp: {...}, k6: {...}, or locust: {...}
       requests: [{name: front-page, url: "http://shop/"}]
     env: [{name: TZ, value: UTC}]
     resources: {requests: {cpu: 500m}}

@@ -71,13 +71,13 @@ async fn step_sends_exact_number_over_http2_with_secrets_and_private_certificate
     let secret = |key: &str| json!({"secretKeyRef": {"name": "web", "key": key}});
     let mut load = json!({"workers": 2, "rate": 50, "duration": "2s", "http": {
         "requests": [{"name": "item", "url": "https://web/items/$(id)", "bodyContains": "ok"}],
-        "variables": [{"name": "id", "counter": 1}], "protocol": "HTTP2", "auth": {"bearerToken": secret("token")},
+        "variables": [{"name": "id", "counter": 1}], "protocol": "HTTP2", "timeout": "1m", "auth": {"bearerToken": secret("token")},
         "tls": {"caBundleFrom": secret("server.crt"), "clientCertificate": {"secretName": "web"}},
     }});
     web.namespace.create_run("trusted", with_step(&load)).await;
 
     let (run, sent) = web.finished("trusted", RunPhase::Succeeded).await;
-    assert_eq!((sent.total.figures.requests, sent.total.figures.failures), (100, 0));
+    assert_eq!((sent.total.figures.requests, sent.total.figures.failures), (100, 0), "{}", message(&run));
     let expected: BTreeSet<_> = (1..=100).map(|id| format!("GET /items/{id} 200 HTTP/2.0 - Bearer s3cret")).collect();
     assert_eq!(web.requests("").await.into_iter().collect::<BTreeSet<_>>(), expected);
     assert!(!json!([run, web.namespace.records(&run, "cycle").await]).to_string().contains("s3cret"));
@@ -186,6 +186,7 @@ async fn one_broken_pod_of_three_fails_third_of_requests() {
             .apply(json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec}))
             .await;
     }
+    web.wait_for_service("all", 8_080).await;
     let _operator = web.operator();
     let targets =
         [("http1", "all:8080", "HTTP1"), ("http2", "all:8081", "HTTP2"), ("headless", "headless:8080", "HTTP1")];
@@ -194,10 +195,10 @@ async fn one_broken_pod_of_three_fails_third_of_requests() {
         web.namespace.create_run(name, with_step(&json!({"rate": 100, "duration": "45s", "http": http}))).await;
     }
     for (name, ..) in targets {
-        let (_, load) = web.finished(name, RunPhase::Succeeded).await;
+        let (run, load) = web.finished(name, RunPhase::Succeeded).await;
         let share = load.total.figures.failure_rate().unwrap();
         println!("{name}: {share}");
-        assert!((0.25..=0.42).contains(&share), "{name}: {share}");
+        assert!((0.25..=0.42).contains(&share), "{name}: {}", message(&run));
     }
     web.namespace.delete().await;
 }

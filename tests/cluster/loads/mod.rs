@@ -1,6 +1,7 @@
 //! Loads against real nginx, whose access log shows what was really sent.
 
 mod built_in;
+mod protocols;
 mod scripts;
 
 use kube::api::{ListParams, LogParams};
@@ -52,7 +53,7 @@ impl Web {
         }
         let web = Self { namespace };
         web.add_pod("web", "web").await;
-        web.wait_for_service().await;
+        web.wait_for_service("web", 80).await;
         web
     }
 
@@ -80,14 +81,14 @@ impl Web {
     }
 
     /// Waits until kube-proxy forwards connections, so that no request fails before it reaches nginx.
-    async fn wait_for_service(&self) {
+    async fn wait_for_service(&self, name: &str, port: u16) {
         let services = kube::Api::<k8s_openapi::api::core::v1::Service>::namespaced(
             self.namespace.client.clone(),
             &self.namespace.name,
         );
-        let address = services.get("web").await.unwrap().spec.unwrap().cluster_ip.unwrap();
+        let address = services.get(name).await.unwrap().spec.unwrap().cluster_ip.unwrap();
         let connect = || async {
-            let connection = tokio::net::TcpStream::connect((address.as_str(), 80));
+            let connection = tokio::net::TcpStream::connect((address.as_str(), port));
             tokio::time::timeout(std::time::Duration::from_secs(1), connection).await.ok()?.ok()
         };
         wait_for("the Service", connect).await;

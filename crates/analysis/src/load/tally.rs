@@ -23,6 +23,8 @@ pub mod cause {
     pub const DNS: &str = "DNS";
     pub const TLS: &str = "TLS";
     pub const UNEXPECTED_RESPONSE: &str = "UnexpectedResponse";
+    /// The worker has no token of OAuth 2.
+    pub const TOKEN: &str = "Token";
     /// A script has thrown an exception.
     pub const EXCEPTION: &str = "Exception";
     pub const OTHER: &str = "Other";
@@ -56,6 +58,12 @@ pub mod cause {
     /// Returns the cause for a status code of gRPC.
     pub fn grpc(code: u16) -> String {
         format!("GRPC{code}")
+    }
+
+    /// Returns the status code of gRPC with a name such as `NotFound` or `NOT_FOUND`.
+    pub fn find_grpc_code(name: &str) -> Option<u16> {
+        let name = name.to_ascii_lowercase().replace('_', "").replace("cancelled", "canceled");
+        (0..).zip(GRPC_CODES).find(|(_, known)| known.eq_ignore_ascii_case(&name)).map(|(code, _)| code)
     }
 
     /// Returns a cause with the name of its code, such as `GRPC14 Unavailable`.

@@ -250,7 +250,7 @@ impl SampledTime {
 pub struct LoadStatus {
     /// Name of the load or of its step.
     pub name: String,
-    /// `http`, `k6` or `locust`.
+    /// `http`, `grpc`, `tcp`, `k6` or `locust`.
     pub generator: String,
     /// Requested number of workers.
     pub workers: u32,

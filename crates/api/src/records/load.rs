@@ -120,7 +120,7 @@ impl From<&Point> for PointRecord {
 pub struct LoadRecord {
     /// Name of the load or of its step.
     pub name: String,
-    /// `http`, `k6` or `locust`.
+    /// `http`, `grpc`, `tcp`, `k6` or `locust`.
     pub generator: String,
     /// Number of workers.
     pub workers: u32,

@@ -32,7 +32,7 @@ impl Decision<'_, '_> {
         }
         for (name, tally) in tick.requests.iter().filter(|_| !self.load.has_worked) {
             // A script can contain requests that are meant to fail, so any success counts for it.
-            let is_planned = self.plan.spec.http.is_some() && self.load.totals.requests.contains_key(name);
+            let is_planned = self.plan.spec.script().is_none() && self.load.totals.requests.contains_key(name);
             let name = if is_planned { name.clone() } else { String::new() };
             *self.load.first_requests.entry(name).or_default() |= tally.successes() > 0;
         }
@@ -76,7 +76,7 @@ impl Decision<'_, '_> {
         let slots = &self.activation.slots;
         let elapsed = slots.iter().filter_map(|slot| slot.reported_until).max().map_or(0, |until| until - origin);
         let is_done = slots.iter().all(|slot| slot.is_done);
-        let expected = self.plan.spec.http.as_ref().map_or(1, |http| http.requests.len());
+        let expected = self.plan.spec.built_in().map_or(1, |common| common.requests.len());
         let failing = self.load.first_requests.iter().find(|(_, has_succeeded)| !**has_succeeded);
         match failing {
             // The failures can be the effect of the fault.

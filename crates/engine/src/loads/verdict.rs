@@ -57,7 +57,10 @@ fn note(plan: &LoadPlan, load: &LoadStatus) -> Note {
     let prevents_success = obstacle.is_some() || load.totals.total().requests == 0 && !sends_no_requests(load);
     let mut parts: Vec<String> = obstacle.into_iter().chain([describe_total(load)]).collect();
     parts.extend(name_requests(load));
-    parts.extend(describe_problems(load));
+    parts.extend(describe_problems(plan, load));
+    if plan.spec.tcp.as_ref().is_some_and(|tcp| tcp.requests.iter().all(|request| request.expect.is_none())) {
+        parts.push("no reply was tested (set expect)".into());
+    }
     parts.extend(
         load.totals.last_exception.iter().map(|it| format!("last exception: {}", text::cut(it, MAX_EXCEPTION))),
     );
@@ -100,11 +103,14 @@ fn name_requests(load: &LoadStatus) -> Vec<String> {
     describe(|tally| tally.failures, "failed").chain(redirected).collect()
 }
 
-fn describe_problems(load: &LoadStatus) -> impl Iterator<Item = String> {
+fn describe_problems(plan: &LoadPlan, load: &LoadStatus) -> impl Iterator<Item = String> {
     let results = &load.totals;
-    let cure = if load.generator == "k6" { "raise maxVUs in the script" } else { "raise http.maxInFlight or workers" };
+    let cure = match plan.spec.k6 {
+        Some(_) => "raise maxVUs in the script".into(),
+        None => format!("raise {}.maxInFlight or workers", load.generator),
+    };
     let loss = load.last_loss.as_deref().unwrap_or_default();
-    let restart = if load.generator == "http" { "" } else { "; their script started again" };
+    let restart = if plan.spec.script().is_none() { "" } else { "; their script started again" };
     let problems = [
         (results.lost_workers, format!("lost workers ({loss}{restart})")),
         (results.dropped, format!("dropped ({cure})")),

@@ -152,7 +152,7 @@ fn status_and_its_writes_do_not_grow_with_time() {
 fn invalid_load_names_field_and_cure() {
     for (fields, expected) in [
         (json!({"rate": null}), "spec.loads[0].rate: "),
-        (json!({"k6": {"image": "k6", "script": "x"}}), "exactly one of http, k6 and locust"),
+        (json!({"k6": {"image": "k6", "script": "x"}}), "exactly one of http, grpc, tcp, k6 and locust"),
         (json!({"http": null, "k6": {"image": "k6", "script": "x"}}), "spec.loads[0].rate: "),
         (json!({"minShare": "101%"}), "spec.loads[0].minShare: must be a percentage"),
     ] {

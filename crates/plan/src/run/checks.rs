@@ -310,10 +310,10 @@ impl Metrics<'_> {
             }
         };
         // Only a script knows the names of its requests.
-        if let (Some(http), Some(request)) =
-            (&find_named("load", load, self.loads.iter(), |it| &it.name)?.spec.http, request)
+        if let (Some(common), Some(request)) =
+            (find_named("load", load, self.loads.iter(), |it| &it.name)?.spec.built_in(), request)
         {
-            find_named("request", request, http.requests.iter(), |it| &it.name)?;
+            find_named("request", request, common.requests.iter(), |it| it.name)?;
         }
         Ok(MetricSource::Load { load: load.into(), request: request.map(Into::into), figure })
     }
@@ -322,9 +322,10 @@ impl Metrics<'_> {
     fn explain_unreachable_max(self, source: &MetricSource, statistic: Statistic, max: f64) -> Option<String> {
         let is_limited = statistic.quantile().is_some() || [Statistic::Max, Statistic::Mean].contains(&statistic);
         if let MetricSource::Load { load, figure: LoadFigure::Latency, .. } = source {
-            let timeout = self.loads.iter().find(|it| it.name == *load)?.request_timeout()?;
+            let plan = self.loads.iter().find(|it| it.name == *load)?;
+            let (timeout, generator) = (plan.request_timeout()?, plan.spec.generator());
             return (is_limited && max.is_finite() && max >= timeout.as_std().as_secs_f64())
-                .then(|| format!("must be below {timeout}, the http.timeout of load {load}"));
+                .then(|| format!("must be below {timeout}, the {generator}.timeout of load {load}"));
         }
         let monitor = self.monitors.iter().find(|monitor| Some(&*monitor.name) == source.monitor())?;
         let is_duration = is_limited && matches!(monitor, MonitorPlan { source: Source::Http(_), value: None, .. });

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::{Nginx, Options, worker};
 use crate::results::{Results, number};
-use soak_load::config::{Generator, Http};
+use soak_load::config::{BuiltIn, Generator};
 
 const SECONDS: u64 = 10;
 
@@ -83,12 +83,12 @@ impl Shape {
     }
 
     fn send(self, options: &Options, server: &Nginx, seconds: u64) -> Result<worker::Report> {
-        let mut http = Http::get(self.url(server), self.rate);
-        http.tls.skips_verification = true;
+        let mut http = BuiltIn::get(self.url(server), self.rate);
+        http.tls.get_or_insert_default().skips_verification = true;
         if self.reconnects {
             http.connection_lifetime = Duration::from_nanos(1);
         }
-        worker::run(options, Generator::Http(Box::new(http)), Some(Duration::from_secs(seconds)), |_| Ok(()))
+        worker::run(options, Generator::BuiltIn(Box::new(http)), Some(Duration::from_secs(seconds)), |_| Ok(()))
     }
 
     /// Measures the built-in generator, k6 and oha. Raises `megabytes` to the memory of the worker.

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::Options;
 use soak_analysis::load::{Tally, Tick};
-use soak_load::config::{Config, Generator, Http};
+use soak_load::config::{BuiltIn, Config, Generator};
 
 /// Results of a worker.
 #[derive(Default)]
@@ -23,7 +23,7 @@ pub struct Report {
 
 /// Returns the built-in generator with the defaults of a load.
 pub fn built_in(url: String, rate: u32) -> Generator {
-    Generator::Http(Box::new(Http::get(url, rate)))
+    Generator::BuiltIn(Box::new(BuiltIn::get(url, rate)))
 }
 
 /// Runs a worker until it ends, and passes each tick to `observe`.

@@ -1,16 +1,18 @@
-//! Converts the spec of a load to the configuration of its workers. Secret values become environment variables, which the kubelet reads.
+//! Converts the spec of a load to the configuration of its workers. Secret values become files, which the kubelet writes.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::PathBuf};
 
 use serde_json::{Value, json};
 
 use crate::steps::pod::manifest::FILES_PATH;
+use soak_analysis::load::cause;
 use soak_api::spec::{
-    connection::{RequestHeader, ValueSource},
-    load::{self, HttpLoad, LoadRequest, LoadSpec, Protocol},
+    connection::{self, RequestHeader, ValueSource},
+    load::{self, Encoding, GrpcLoad, HttpLoad, LoadAuth, LoadSpec, TcpLoad},
 };
 use soak_load::config::{
-    Auth, DEFAULT_CONNECTION_LIFETIME, Generator, Http, K6, Locust, Request, Script, Text, Tls, Variable,
+    Auth, BuiltIn, DEFAULT_CONNECTION_LIFETIME, Generator, K6, Locust, OAuth2, Protocol, Request, Script, Text, Tls,
+    Variable,
 };
 use soak_plan::run::LoadPlan;
 
@@ -18,6 +20,8 @@ use soak_plan::run::LoadPlan;
 pub(super) const PROGRAM_DIRECTORY: &str = "/soak/bin";
 /// Directory of the ConfigMap or Secret with a script.
 pub(super) const SCRIPT_DIRECTORY: &str = "/soak/script";
+/// Directory of the keys of Secrets and ConfigMaps that the built-in generator reads.
+pub(super) const VALUES_DIRECTORY: &str = "/soak/values";
 const DEFAULT_MAX_IN_FLIGHT: u32 = 1_000;
 
 /// Environment variables and files that a configuration refers to.
@@ -25,13 +29,15 @@ const DEFAULT_MAX_IN_FLIGHT: u32 = 1_000;
 pub(super) struct Inputs {
     pub env: Vec<Value>,
     pub files: BTreeMap<String, String>,
+    /// Keys in [`VALUES_DIRECTORY`]. The name of each file is its index.
+    pub sources: Vec<ValueSource>,
 }
 
 impl Inputs {
     /// Returns the generator of a load whose expressions are evaluated. An error starts with the path of the invalid field.
     pub fn generator(&mut self, plan: &LoadPlan, spec: &LoadSpec) -> Result<Generator, String> {
-        Ok(match (&spec.http, &spec.k6, &spec.locust) {
-            (Some(http), ..) => Generator::Http(Box::new(self.http(plan, spec, http)?)),
+        Ok(match (spec.built_in(), &spec.k6, &spec.locust) {
+            (Some(common), ..) => Generator::BuiltIn(Box::new(self.built_in(plan, spec, &common)?)),
             (_, Some(k6), _) => Generator::K6(K6 {
                 script: self.script("k6", "script.js", &k6.script),
                 ignored_thresholds: k6.ignored_thresholds.clone(),
@@ -43,7 +49,7 @@ impl Inputs {
                 host: locust.host.clone(),
                 shares_shape: locust.share_shape,
             }),
-            _ => return Err("http: exactly one of http, k6 and locust is required".into()),
+            _ => return Err("http: exactly one of http, grpc, tcp, k6 and locust is required".into()),
         })
     }
 
@@ -61,66 +67,93 @@ impl Inputs {
         Script { program: program.into(), path, args: script.args.clone() }
     }
 
-    fn http(&mut self, plan: &LoadPlan, spec: &LoadSpec, http: &HttpLoad) -> Result<Http, String> {
-        let HttpLoad {
-            requests,
-            headers,
-            auth,
-            tls,
-            variables,
-            protocol,
-            timeout: _,
-            max_in_flight,
-            connection_lifetime,
-        } = http;
-        let variables = variables.iter().map(|it| (it.name.clone(), variable(it))).collect();
-        let requests: Vec<Request> = requests.iter().map(|request| self.request(request, headers)).collect();
+    fn built_in(&mut self, plan: &LoadPlan, spec: &LoadSpec, common: &load::BuiltIn<'_>) -> Result<BuiltIn, String> {
+        let (protocol, requests) = match (&spec.http, &spec.grpc, &spec.tcp) {
+            (Some(http), ..) => self.http(http),
+            (_, Some(grpc), _) => self.grpc(grpc),
+            (.., Some(tcp)) => convert_tcp(tcp),
+            _ => (Protocol::Http1, Vec::new()),
+        };
+        let variables = common.variables.iter().map(|it| (it.name.clone(), variable(it))).collect();
         for (index, request) in requests.iter().enumerate() {
-            soak_load::check_request(request, &variables)
-                .map_err(|problem| format!("http.requests[{index}].{problem}"))?;
+            soak_load::check_request(request, &variables, &protocol)
+                .map_err(|problem| format!("{}.requests[{index}].{problem}", spec.generator()))?;
         }
-        let auth = auth.as_ref().and_then(|auth| match (&auth.bearer_token, &auth.basic) {
-            (Some(token), _) => Some(Auth::Bearer(self.read(token))),
-            (_, basic) => {
-                basic.as_ref().map(|it| Auth::Basic(self.read(&it.key("username")), self.read(&it.key("password"))))
-            }
-        });
-        let tls = tls.as_ref().map(|tls| Tls {
-            authorities: self.text(tls.ca_bundle.as_ref(), tls.ca_bundle_from.as_ref()),
-            client: tls
-                .client_certificate
-                .as_ref()
-                .map(|it| (self.read(&it.key("tls.crt")), self.read(&it.key("tls.key")))),
-            server_name: tls.server_name.clone(),
-            skips_verification: tls.insecure_skip_verify,
-        });
-        Ok(Http {
+        Ok(BuiltIn {
             rate: spec.rate.unwrap_or(0),
             stages: spec.stages.iter().map(|stage| (stage.rate, stage.duration.as_std())).collect(),
             requests,
             variables,
-            auth,
-            tls: tls.unwrap_or_default(),
-            is_http2: *protocol == Some(Protocol::Http2),
+            auth: common.auth.and_then(|auth| self.auth(auth)),
+            tls: common.tls.map(|tls| self.tls(tls)),
+            protocol,
+            mounted: (0..self.sources.len()).map(value_file).collect(),
             timeout: plan.request_timeout().unwrap_or_default().as_std(),
-            max_in_flight: max_in_flight.unwrap_or(DEFAULT_MAX_IN_FLIGHT),
-            connection_lifetime: connection_lifetime.map_or(DEFAULT_CONNECTION_LIFETIME, soak_api::Duration::as_std),
+            max_in_flight: common.max_in_flight.unwrap_or(DEFAULT_MAX_IN_FLIGHT),
+            connection_lifetime: common
+                .connection_lifetime
+                .map_or(DEFAULT_CONNECTION_LIFETIME, soak_api::Duration::as_std),
         })
     }
 
-    fn request(&mut self, request: &LoadRequest, common: &[RequestHeader]) -> Request {
-        let LoadRequest { name, url, weight, method, headers, body, expected_status, body_contains } = request.clone();
-        let header =
-            |it: &RequestHeader| Some((it.name.clone(), self.text(it.value.as_ref(), it.value_from.as_ref())?));
-        Request {
-            name,
-            weight: weight.unwrap_or(1),
-            method: method.unwrap_or_else(|| "GET".into()),
-            url,
-            headers: common.iter().chain(&headers).filter_map(header).collect(),
-            body: body.unwrap_or_default(),
-            expected_status,
-            body_contains,
+    fn http(&mut self, http: &HttpLoad) -> (Protocol, Vec<Request>) {
+        let requests = http.requests.iter().cloned().map(|request| Request {
+            name: request.name,
+            weight: request.weight.unwrap_or(1),
+            method: request.method.unwrap_or_else(|| "GET".into()),
+            url: request.url,
+            headers: self.headers(http.headers.iter().chain(&request.headers)),
+            body: request.body.unwrap_or_default(),
+            expected_status: request.expected_status,
+            body_contains: request.body_contains,
+        });
+        let is_http2 = http.protocol == Some(load::Protocol::Http2);
+        (if is_http2 { Protocol::Http2 } else { Protocol::Http1 }, requests.collect())
+    }
+
+    fn grpc(&mut self, grpc: &GrpcLoad) -> (Protocol, Vec<Request>) {
+        let descriptor_set = grpc.descriptor_set_from.as_ref().map(|source| value_file(self.mount(source)));
+        let requests = grpc.requests.iter().cloned().map(|request| Request {
+            name: request.name,
+            weight: request.weight.unwrap_or(1),
+            method: request.method,
+            url: grpc.address.clone(),
+            headers: self.headers(grpc.headers.iter()),
+            body: request.body.unwrap_or_default(),
+            expected_status: request.expected_status.iter().filter_map(|name| cause::find_grpc_code(name)).collect(),
+            body_contains: request.body_contains,
+        });
+        (Protocol::Grpc { descriptor_set }, requests.collect())
+    }
+
+    fn headers<'a>(&mut self, headers: impl Iterator<Item = &'a RequestHeader>) -> Vec<(String, Text)> {
+        headers
+            .filter_map(|it| Some((it.name.clone(), self.text(it.value.as_ref(), it.value_from.as_ref())?)))
+            .collect()
+    }
+
+    fn auth(&mut self, LoadAuth { bearer_token, basic, oauth2 }: &LoadAuth) -> Option<Auth> {
+        Some(match (bearer_token, basic, oauth2) {
+            (Some(token), ..) => Auth::Bearer(self.read(token)),
+            (_, Some(secret), _) => Auth::Basic(self.read(&secret.key("username")), self.read(&secret.key("password"))),
+            (.., Some(login)) => Auth::OAuth2(Box::new(OAuth2 {
+                token_url: login.token_url.clone(),
+                client_id: self.text(login.client_id.as_ref(), login.client_id_from.as_ref())?,
+                client_secret: self.read(&login.client_secret_from),
+                scopes: login.scopes.clone(),
+                audience: login.audience.clone(),
+            })),
+            _ => return None,
+        })
+    }
+
+    fn tls(&mut self, tls: &connection::Tls) -> Tls {
+        let client = tls.client_certificate.as_ref();
+        Tls {
+            authorities: self.text(tls.ca_bundle.as_ref(), tls.ca_bundle_from.as_ref()),
+            client: client.map(|it| (self.read(&it.key("tls.crt")), self.read(&it.key("tls.key")))),
+            server_name: tls.server_name.clone(),
+            skips_verification: tls.insecure_skip_verify,
         }
     }
 
@@ -128,16 +161,39 @@ impl Inputs {
         value.cloned().map(Text::Value).or_else(|| source.map(|source| self.read(source)))
     }
 
-    /// Returns the variable that has the value of a source.
+    /// Returns the string of a source. It is also a variable, so that the status of the pod names a missing key.
     fn read(&mut self, source: &ValueSource) -> Text {
-        let source = json!(source);
-        let index = self.env.iter().position(|known| known["valueFrom"] == source).unwrap_or(self.env.len());
-        let name = format!("SOAK_VALUE_{index}");
-        if index == self.env.len() {
-            self.env.push(json!({"name": name, "valueFrom": source}));
+        let index = self.mount(source);
+        let variable = format!("SOAK_VALUE_{index}");
+        if self.env.iter().all(|known| known["name"] != variable) {
+            self.env.push(json!({"name": variable, "valueFrom": source}));
         }
-        Text::Env(name)
+        Text::Mounted { variable, file: value_file(index) }
     }
+
+    /// Returns the index of a source.
+    fn mount(&mut self, source: &ValueSource) -> usize {
+        self.sources.iter().position(|known| known == source).unwrap_or_else(|| {
+            self.sources.push(source.clone());
+            self.sources.len() - 1
+        })
+    }
+}
+
+fn value_file(index: usize) -> PathBuf {
+    format!("{VALUES_DIRECTORY}/{index}").into()
+}
+
+fn convert_tcp(tcp: &TcpLoad) -> (Protocol, Vec<Request>) {
+    let requests = tcp.requests.iter().cloned().map(|request| Request {
+        name: request.name,
+        weight: request.weight.unwrap_or(1),
+        url: tcp.address.clone(),
+        body: request.send.unwrap_or_default(),
+        body_contains: request.expect,
+        ..Request::default()
+    });
+    (Protocol::Tcp { is_hex: tcp.encoding == Some(Encoding::Hex) }, requests.collect())
 }
 
 fn variable(variable: &load::Variable) -> Variable {

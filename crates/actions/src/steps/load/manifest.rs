@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{
     super::context::{RunIdentity, StepSettings, label_value, run_labels},
-    config::{Inputs, PROGRAM_DIRECTORY, SCRIPT_DIRECTORY},
+    config::{Inputs, PROGRAM_DIRECTORY, SCRIPT_DIRECTORY, VALUES_DIRECTORY},
 };
 use crate::steps::{
     objects::manifest::coerce_to_string,
@@ -15,6 +15,7 @@ use soak_api::{
     Reason,
     names::label,
     spec::{
+        connection::ValueSource,
         load::{LoadSpec, Script},
         step::{Action, LoadStep},
     },
@@ -30,6 +31,8 @@ use soak_plan::{
 
 /// File with the time at which a worker stops. The kubelet updates it when its annotation changes.
 pub(super) const DEADLINE_FILE: &str = "deadline";
+/// Volume with the keys of Secrets and ConfigMaps that the built-in generator reads.
+pub(super) const VALUES_VOLUME: &str = "soak-values";
 /// Time for which a worker continues without the operator.
 const LEASE: TimeDelta = TimeDelta::hours(4);
 /// `activeDeadlineSeconds` of the pod. This field can only be lowered, so it stops a worker, but can't be its lease.
@@ -100,7 +103,7 @@ pub fn worker_manifest(
         deadline_file: Some(format!("{FILES_PATH}/{DEADLINE_FILE}").into()),
         generator: inputs.generator(plan, &spec).map_err(invalid)?,
     };
-    let Inputs { env, mut files } = inputs;
+    let Inputs { env, mut files, sources } = inputs;
     files.extend([("config.json".into(), json!(config).to_string()), (DEADLINE_FILE.into(), new_deadline())]);
     if files.iter().map(|(name, text)| name.len() + text.len()).sum::<usize>() > MAX_FILES_BYTES {
         return Err(invalid(format!(
@@ -116,6 +119,7 @@ pub fn worker_manifest(
     let selector: serde_json::Map<_, _> = labels.iter().map(|(key, value)| ((*key).to_owned(), json!(value))).collect();
     labels.push((label::WORKER, assignment.number.to_string()));
     let mut template = default_template(&spec, image, &selector.into(), assignment.user.unwrap_or(SCRIPT_USER));
+    add_values(&mut template["spec"], &sources);
     if let Some(custom) = spec.template.clone() {
         template = manifest::merge_template(template, custom).map_err(invalid)?;
     }
@@ -237,4 +241,21 @@ fn add_volumes(pod: &mut Value, script: &Script) {
         pod["containers"][0]["workingDir"] = SCRIPT_DIRECTORY.into();
     }
     (pod["volumes"], pod["containers"][0]["volumeMounts"]) = (volumes.into(), mounts.into());
+}
+
+/// Adds the volume with keys of Secrets and ConfigMaps. The kubelet updates its files, unlike variables.
+fn add_values(pod: &mut Value, sources: &[ValueSource]) {
+    let project = |(index, source): (usize, &ValueSource)| {
+        let secret = source.secret_key_ref.as_ref().map(|key| ("secret", key));
+        let (kind, key) = secret.or(source.config_map_key_ref.as_ref().map(|key| ("configMap", key)))?;
+        Some(
+            json!({kind: {"name": key.name, "optional": true, "items": [{"key": key.key, "path": index.to_string()}]}}),
+        )
+    };
+    let projections: Vec<Value> = sources.iter().enumerate().filter_map(project).collect();
+    if !projections.is_empty() {
+        pod["volumes"] = json!([{"name": VALUES_VOLUME, "projected": {"sources": projections}}]);
+        pod["containers"][0]["volumeMounts"] =
+            json!([{"name": VALUES_VOLUME, "mountPath": VALUES_DIRECTORY, "readOnly": true}]);
+    }
 }

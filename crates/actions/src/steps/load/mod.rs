@@ -4,6 +4,7 @@
 
 mod config;
 mod manifest;
+mod secrets;
 mod worker;
 
 use super::{

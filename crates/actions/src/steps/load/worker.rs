@@ -25,6 +25,7 @@ use super::{
         pod::stop_pod,
     },
     manifest::{DEADLINE_FILE, new_deadline},
+    secrets,
 };
 use crate::steps::pod::state;
 use soak_analysis::load::Tick;
@@ -155,7 +156,7 @@ impl Supervisor {
     /// Follows the pod until it has ended. `last_tick` is the number of the last counted tick, and `until` its time.
     pub async fn follow(&self, last_tick: u64, until: Option<i64>) {
         let position = Position { number: last_tick, until: until.filter(|_| last_tick > 0) };
-        let control = async { tokio::join!(self.stop_on_request(), self.renew(last_tick > 0)) };
+        let control = async { tokio::join!(self.stop_on_request(), self.renew(last_tick > 0), self.follow_secrets()) };
         tokio::select! {
             failure = self.read_until_end(position) => self.set_state(WorkerState::Ended(failure)),
             _ = control => {}
@@ -260,6 +261,12 @@ impl Supervisor {
                 warn!(pod = self.pod, %failure, "failed to stop a worker");
             }
             sleep(RETRY_DELAY).await;
+        }
+    }
+
+    async fn follow_secrets(&self) {
+        if let Ok(pods) = logs::pods(&self.cluster, &self.run) {
+            secrets::follow(&pods, &self.run.namespace, &self.pod).await;
         }
     }
 

@@ -43,12 +43,13 @@ pub(super) fn all(report: &Report, run: &RunRecords) -> Value {
 
 fn load_section(LoadReport { results, .. }: &LoadReport) -> Value {
     let achieved = results.total.figures.rate(results.seconds);
+    let is_built_in = !["k6", "locust"].contains(&results.generator.as_str());
     // A script decides how many requests an iteration sends.
-    let requested =
-        achieved.filter(|_| results.generator == "http" && results.share > 0.0).map(|rate| rate / results.share);
+    let requested = achieved.filter(|_| is_built_in && results.share > 0.0).map(|rate| rate / results.share);
     context! {
         name => &results.name,
         generator => &results.generator,
+        is_built_in,
         workers => results.workers,
         share => format::value(results.share, "%"),
         achieved => achieved.map(format::number),

@@ -20,7 +20,7 @@ use super::{
     server::Server,
 };
 use crate::{
-    config::Http,
+    config::BuiltIn,
     recorder::{Failure, Recorder},
 };
 use soak_analysis::load::cause;
@@ -44,7 +44,7 @@ pub(super) struct Job {
 
 /// Requests to one server.
 pub(super) struct Pool {
-    client: Client,
+    pub client: Client,
     recorder: Recorder,
     timeout: Duration,
     max_tasks: usize,
@@ -59,12 +59,12 @@ pub(super) struct Pool {
 }
 
 impl Pool {
-    pub fn new(server: Rc<Server>, http: &Http, recorder: &Recorder) -> Rc<Self> {
+    pub fn new(client: Client, load: &BuiltIn, recorder: &Recorder) -> Rc<Self> {
         Rc::new(Self {
-            client: Client::new(server, recorder),
+            client,
             recorder: recorder.clone(),
-            timeout: http.timeout,
-            max_tasks: http.max_in_flight as usize,
+            timeout: load.timeout,
+            max_tasks: load.max_in_flight as usize,
             waiting: RefCell::default(),
             has_job: Notify::new(),
             tasks: Cell::new(0),
@@ -132,7 +132,7 @@ impl Pool {
             let mut flight = Flight::start(&self, &job);
             tokio::select! {
                 biased;
-                result = self.client.send(&job.request, job.number) => flight.result = Some(result),
+                result = job.request.send(&self.client, job.number, deadline) => flight.result = Some(result),
                 () = &mut timeout => {}
             }
             drop(flight);

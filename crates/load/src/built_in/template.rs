@@ -1,7 +1,11 @@
 //! URLs and bodies with variables, as in `/items/$(id)`.
 
-use std::{collections::BTreeMap, fmt::Write};
+use std::{
+    collections::BTreeMap,
+    fmt::{Display, Write},
+};
 
+use hyper::body::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::config::Variable;
@@ -9,14 +13,35 @@ use crate::config::Variable;
 /// Characters that could change the meaning of a URL (RFC 3986).
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-enum Part {
+/// Returns a string in the form that it has in a URL or a form.
+pub(super) fn escape(text: &str) -> impl Display {
+    utf8_percent_encode(text, RESERVED)
+}
+
+enum Piece {
     Text(String),
     /// Variable with its position among all variables.
     Variable(usize, Variable),
 }
 
+/// Part of a request that can contain variables.
+pub(super) enum Part<T> {
+    Constant(T),
+    Varying(Template),
+}
+
+impl Part<Bytes> {
+    /// Returns the body of a request.
+    pub fn render(&self, number: u64, seed: u64) -> Bytes {
+        match self {
+            Self::Constant(body) => body.clone(),
+            Self::Varying(template) => template.render(number, seed, false).into(),
+        }
+    }
+}
+
 /// String with variables.
-pub(super) struct Template(Vec<Part>);
+pub(super) struct Template(Vec<Piece>);
 
 impl Template {
     /// Parses a string. Without any variables, `$(` has no special meaning.
@@ -33,10 +58,10 @@ impl Template {
                 let known: Vec<&str> = variables.keys().map(String::as_str).collect();
                 return Err(format!("$({name}): no such variable (available: {})", known.join(", ")));
             };
-            parts.extend([Part::Text(text[..start].to_owned()), Part::Variable(position, variable.clone())]);
+            parts.extend([Piece::Text(text[..start].to_owned()), Piece::Variable(position, variable.clone())]);
             (text, searched) = (&text[start + name.len() + 3..], 0);
         }
-        parts.push(Part::Text(text.to_owned()));
+        parts.push(Piece::Text(text.to_owned()));
         Ok(Self(parts))
     }
 
@@ -49,11 +74,11 @@ impl Template {
         let mut text = String::new();
         for part in &self.0 {
             let (mut random, variable) = match part {
-                Part::Text(part) => {
+                Piece::Text(part) => {
                     text.push_str(part);
                     continue;
                 }
-                Part::Variable(position, variable) => {
+                Piece::Variable(position, variable) => {
                     (fastrand::Rng::with_seed(seed.wrapping_add(*position as u64)).fork(), variable)
                 }
             };
@@ -62,7 +87,7 @@ impl Template {
                 Variable::Counter(start) => write!(text, "{}", start.saturating_add_unsigned(number)),
                 Variable::Random(min, max) => write!(text, "{}", random.i64(*min..=*max.max(min))),
                 Variable::Values(values) => match random.choice(values) {
-                    Some(value) if is_url => write!(text, "{}", utf8_percent_encode(value, RESERVED)),
+                    Some(value) if is_url => write!(text, "{}", escape(value)),
                     value => text.write_str(value.map_or("", String::as_str)),
                 },
                 Variable::Uuid => {

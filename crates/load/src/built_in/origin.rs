@@ -14,6 +14,12 @@ pub(super) struct Origin {
 }
 
 impl Origin {
+    /// Returns the origin of `HOST:PORT`.
+    pub fn from_address(address: &str, is_tls: bool) -> Result<Self, &'static str> {
+        let origin = Self::parse(&format!("http://{address}")).ok().filter(|(it, _)| it.authority == address);
+        origin.map(|(origin, _)| Self { is_tls, ..origin }).ok_or("must be HOST:PORT without a scheme")
+    }
+
     /// Returns the origin of a URL, and its path with the query.
     pub fn parse(url: &str) -> Result<(Self, String), &'static str> {
         let (rest, is_tls) = match url.split_once("://") {

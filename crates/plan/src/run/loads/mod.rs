@@ -1,4 +1,8 @@
 //! Parsed loads. The limits of the schema are checked again, because it applies neither to templates nor to all `load` steps.
+//!
+//! This folder may use the parsed steps and checks.
+
+mod requests;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -9,12 +13,13 @@ use super::{
     steps_with_paths,
 };
 use crate::PlanError;
+use requests::{ONE_SOURCE, is_invalid, is_one};
 use soak_analysis::load::{MAX_NAMES, Tick};
 use soak_api::{
     Duration, SoakRunSpec, StepBody,
     spec::{
-        connection::{Problem, RequestHeader},
-        load::{HttpLoad, Load, LoadSpec, MAX_LOADS, MAX_RATE, MAX_STAGES, MAX_WORKERS, Script},
+        connection::Problem,
+        load::{Load, LoadSpec, MAX_CONNECTION_RATE, MAX_LOADS, MAX_RATE, MAX_STAGES, MAX_WORKERS, Script},
         step::{LoadStep, TimedLoad},
     },
 };
@@ -25,7 +30,6 @@ const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 pub const FAILED_REQUESTS: &str = "failedRequests";
 /// Output of a fault with the time until the last of these failures.
 pub const FAILING_SECONDS: &str = "failingSeconds";
-const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
 /// Parsed load of `spec.loads` or of a step.
 #[derive(Clone, Debug)]
@@ -76,38 +80,38 @@ impl LoadPlan {
             stop_at_failure_rate: percentage(&spec.stop_at_failure_rate, "stopAtFailureRate")?,
             spec,
         };
-        if usize::from(plan.spec.http.is_some())
-            + usize::from(plan.spec.k6.is_some())
-            + usize::from(plan.spec.locust.is_some())
-            != 1
-        {
-            return Err(PlanError::new(path, "exactly one of http, k6 and locust is required"));
+        let LoadSpec { http, grpc, tcp, k6, locust, .. } = &plan.spec;
+        if !is_one([http.is_some(), grpc.is_some(), tcp.is_some(), k6.is_some(), locust.is_some()]) {
+            return Err(PlanError::new(path, "exactly one of http, grpc, tcp, k6 and locust is required"));
         }
         if is_template {
             return Ok(plan);
         }
         plan.check_amount(background).map_err(at(path))?;
-        if let Some(http) = &plan.spec.http {
-            check_http(http, &format!("{path}.http"))?;
-        }
-        plan.spec.script().map_or(Ok(()), check_script).map_err(at(&format!("{path}.{}", plan.spec.generator())))?;
+        let path = format!("{path}.{}", plan.spec.generator());
+        requests::check(&plan.spec, &path)?;
+        plan.spec.script().map_or(Ok(()), check_script).map_err(at(&path))?;
         Ok(plan)
     }
 
     /// Returns the timeout of a request of the built-in generator.
     pub fn request_timeout(&self) -> Option<Duration> {
-        Some(self.spec.http.as_ref()?.timeout.unwrap_or(DEFAULT_REQUEST_TIMEOUT))
+        Some(self.spec.built_in()?.timeout.unwrap_or(DEFAULT_REQUEST_TIMEOUT))
     }
 
     /// Checks the fields that determine how much is sent, and for how long.
     fn check_amount(&self, background: bool) -> Result<(), Problem> {
-        let LoadSpec { rate, stages, http, k6, locust, .. } = &self.spec;
+        let LoadSpec { rate, stages, tcp, k6, locust, .. } = &self.spec;
         let highest = rate.iter().copied().chain(stages.iter().map(|stage| stage.rate)).max();
         let field = if stages.is_empty() { "rate" } else { "stages" };
         let problems = [
             (!(1..=MAX_WORKERS).contains(&self.workers), "workers", "must be from 1 to 256"),
             (stages.len() > MAX_STAGES, "stages", "must have at most 32 items"),
-            (http.is_some() && highest.is_none(), "rate", "rate or stages is required, in requests per second"),
+            (
+                self.spec.script().is_none() && highest.is_none(),
+                "rate",
+                "rate or stages is required, in requests per second",
+            ),
             (
                 k6.is_some() && highest.is_some(),
                 field,
@@ -118,6 +122,11 @@ impl LoadPlan {
                 highest.is_some_and(|it| it == 0 || it > MAX_RATE),
                 field,
                 "must be from 1 to 10,000,000 requests per second",
+            ),
+            (
+                tcp.is_some() && highest > Some(MAX_CONNECTION_RATE.saturating_mul(self.workers)),
+                field,
+                "must be at most 400 for each worker, because tcp needs a new port for each request; add workers",
             ),
             (
                 locust.as_ref().is_some_and(|it| it.users < self.workers),
@@ -150,73 +159,11 @@ fn at(path: &str) -> impl Fn(Problem) -> PlanError {
     move |(field, problem)| PlanError::new(format!("{path}.{field}"), problem)
 }
 
-fn check_http(http: &HttpLoad, path: &str) -> Result<(), PlanError> {
-    let HttpLoad { requests, headers, auth, tls, variables, protocol: _, timeout, max_in_flight, connection_lifetime } =
-        http;
-    first_problem([
-        (requests.is_empty(), "requests", "at least one request is required"),
-        (timeout.is_some_and(Duration::is_zero), "timeout", "must be longer than 0s"),
-        (connection_lifetime.is_some_and(Duration::is_zero), "connectionLifetime", "must be longer than 0s"),
-        (max_in_flight.is_some_and(|max| !(1..=100_000).contains(&max)), "maxInFlight", "must be from 1 to 100,000"),
-    ])
-    .map_err(at(path))?;
-    check_headers(headers, path)?;
-    auth.iter().try_for_each(|auth| auth.check().map_err(at(&format!("{path}.auth"))))?;
-    tls.iter().try_for_each(|tls| tls.check().map_err(at(&format!("{path}.tls"))))?;
-    check_unique(&format!("{path}.requests"), requests.iter().map(|request| request.name.as_str()))?;
-    for (index, request) in requests.iter().enumerate() {
-        let path = format!("{path}.requests[{index}]");
-        let is_name = |name: &str| name.bytes().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == b'-');
-        let has_scheme = ["http://", "https://", "${"].iter().any(|start| request.url.starts_with(start));
-        first_problem([
-            (
-                !is_name(&request.name) || !(1..=40).contains(&request.name.len()),
-                "name",
-                "must have 1 to 40 lowercase letters, digits and hyphens",
-            ),
-            (!has_scheme, "url", "must start with http:// or https://"),
-            (request.weight == Some(0), "weight", "must be at least 1"),
-            (
-                request.method.as_deref().is_some_and(|it| !METHODS.contains(&it)),
-                "method",
-                "must be GET, HEAD, POST, PUT, PATCH, DELETE or OPTIONS",
-            ),
-        ])
-        .map_err(at(&path))?;
-        check_headers(&request.headers, &path)?;
-    }
-    check_unique(&format!("{path}.variables"), variables.iter().map(|variable| variable.name.as_str()))?;
-    variables.iter().enumerate().try_for_each(|(index, it)| {
-        let kinds = [it.counter.is_some(), it.random.is_some(), !it.values.is_empty(), it.uuid];
-        first_problem([
-            (
-                kinds.into_iter().filter(|is_set| *is_set).count() != 1,
-                "values",
-                "exactly one of counter, random, values and uuid is required",
-            ),
-            (
-                it.random.as_ref().is_some_and(|range| range.min > range.max),
-                "random.min",
-                "must not be larger than max",
-            ),
-        ])
-        .map_err(at(&format!("{path}.variables[{index}]")))
-    })
-}
-
-fn check_headers(headers: &[RequestHeader], path: &str) -> Result<(), PlanError> {
-    headers.iter().enumerate().try_for_each(|(index, it)| it.check().map_err(at(&format!("{path}.headers[{index}]"))))
-}
-
 fn check_script(Script { script, script_from, path, .. }: &Script) -> Result<(), Problem> {
-    let sources = [script.is_some(), script_from.is_some(), path.is_some()].into_iter().filter(|is_set| *is_set);
+    let sources = [script.is_some(), script_from.is_some(), path.is_some()];
     first_problem([
-        (sources.count() != 1, "script", "exactly one of script, scriptFrom and path is required"),
-        (
-            script_from.as_ref().is_some_and(|it| !it.is_valid()),
-            "scriptFrom",
-            "exactly one of configMapKeyRef and secretKeyRef is required",
-        ),
+        (!is_one(sources), "script", "exactly one of script, scriptFrom and path is required"),
+        (is_invalid(script_from.as_ref()), "scriptFrom", ONE_SOURCE),
     ])
 }
 
@@ -329,13 +276,8 @@ impl Plan {
             MetricSource::Load { load: name, request, .. } if *name == load.name => request.as_deref(),
             _ => None,
         });
-        load.spec
-            .http
-            .iter()
-            .flat_map(|http| &http.requests)
-            .map(|request| request.name.as_str())
-            .chain(checked)
-            .collect()
+        let planned = load.spec.built_in().into_iter().flat_map(|common| common.requests);
+        planned.map(|request| request.name).chain(checked).collect()
     }
 
     /// Returns the step of a load, which belongs to no phase if the load is in `spec.loads`.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use rustls::pki_types::ServerName;
 use tokio_rustls::TlsConnector;
 
-use crate::config::{Text, Tls};
+use crate::config::{BuiltIn, Protocol, Text, Tls};
 
 /// Returns the connector for a host, and the name that its certificate must have.
-pub(super) fn connector(tls: &Tls, host: &str, is_http2: bool) -> Result<(TlsConnector, ServerName<'static>), String> {
-    let Tls { authorities, client, server_name, skips_verification } = tls;
+pub(super) fn connector(load: &BuiltIn, host: &str) -> Result<(TlsConnector, ServerName<'static>), String> {
+    let Tls { authorities, client, server_name, skips_verification } = &load.tls.clone().unwrap_or_default();
     let read_pair = |(certificate, key): &(Text, Text)| Ok::<_, String>((certificate.read()?, key.read()?));
     let settings = soak_tls::Settings {
         authorities: authorities.as_ref().map(Text::read).transpose()?,
@@ -17,7 +17,10 @@ pub(super) fn connector(tls: &Tls, host: &str, is_http2: bool) -> Result<(TlsCon
         server_name: None,
         skips_verification: *skips_verification,
     };
-    let config = settings.client_config(if is_http2 { "h2" } else { "http/1.1" })?;
+    let mut config = settings.client_config(if load.protocol.is_http2() { "h2" } else { "http/1.1" })?;
+    if matches!(load.protocol, Protocol::Tcp { .. }) {
+        config.alpn_protocols.clear();
+    }
     let name = server_name.as_deref().unwrap_or(host);
     let name =
         ServerName::try_from(name.to_owned()).map_err(|_| format!("tls.serverName: `{name}` must be a host name"))?;

@@ -1,4 +1,10 @@
 //! Loads: requests that worker pods send to the system under test.
+//!
+//! This folder may use the fields of connections.
+
+mod auth;
+mod grpc;
+mod tcp;
 
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -8,10 +14,14 @@ use serde_json::Value;
 use crate::{
     Duration,
     spec::{
-        connection::{Auth, RequestHeader, Tls, ValueSource},
+        connection::{RequestHeader, Tls, ValueSource},
         step::{is_false, schema},
     },
 };
+
+pub use auth::{LoadAuth, OAuth2};
+pub use grpc::{GrpcLoad, GrpcRequest};
+pub use tcp::{Encoding, TcpLoad, TcpRequest};
 
 /// Maximum number of loads of a run, including `load` steps.
 pub const MAX_LOADS: usize = 8;
@@ -19,6 +29,8 @@ pub const MAX_LOADS: usize = 8;
 pub const MAX_WORKERS: u32 = 256;
 /// Maximum number of requests per second.
 pub const MAX_RATE: u32 = 10_000_000;
+/// Maximum number of connections that a worker can open per second. A closed connection blocks its port for a minute.
+pub const MAX_CONNECTION_RATE: u32 = 400;
 /// Maximum number of stages of a load.
 pub const MAX_STAGES: usize = 32;
 
@@ -35,15 +47,15 @@ pub struct Load {
     pub spec: LoadSpec,
 }
 
-/// Requests and workers of a load. Exactly one of `http`, `k6` and `locust` is set.
+/// Requests and workers of a load. Exactly one of `http`, `grpc`, `tcp`, `k6` and `locust` is set.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LoadSpec {
-    /// Number of requests per second that all workers together send with `http`. With `stages`, the rate at the start, which defaults to 0.
+    /// Number of requests per second that all workers together send with `http`, `grpc` or `tcp`. With `stages`, the rate at the start, which defaults to 0.
     #[schemars(range(max = MAX_RATE))]
     pub rate: Option<u32>,
-    /// Changes of the rate of `http`, in order. The rate of the last stage continues until the load ends.
+    /// Changes of `rate`, in order. The rate of the last stage continues until the load ends.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MAX_STAGES))]
     pub stages: Vec<Stage>,
@@ -60,6 +72,10 @@ pub struct LoadSpec {
     pub stop_at_failure_rate: Option<String>,
     /// Requests for the built-in generator, which needs no script or image.
     pub http: Option<Box<HttpLoad>>,
+    /// Unary gRPC calls for the built-in generator.
+    pub grpc: Option<Box<GrpcLoad>>,
+    /// Requests for the built-in generator that connect, send bytes and expect a reply.
+    pub tcp: Option<Box<TcpLoad>>,
     /// Script for k6. It determines the rate, and its thresholds become checks of the run.
     pub k6: Option<Box<K6Load>>,
     /// Script for Locust.
@@ -82,11 +98,48 @@ pub struct LoadSpec {
 impl LoadSpec {
     /// Returns the name of the field with the generator.
     pub const fn generator(&self) -> &'static str {
-        match (&self.k6, &self.locust) {
-            (Some(_), _) => "k6",
-            (_, Some(_)) => "locust",
+        match self {
+            Self { k6: Some(_), .. } => "k6",
+            Self { locust: Some(_), .. } => "locust",
+            Self { grpc: Some(_), .. } => "grpc",
+            Self { tcp: Some(_), .. } => "tcp",
             _ => "http",
         }
+    }
+
+    /// Returns the fields of the built-in generator that don't depend on its protocol.
+    pub fn built_in(&self) -> Option<BuiltIn<'_>> {
+        Some(match (&self.http, &self.grpc, &self.tcp) {
+            (Some(http), ..) => BuiltIn {
+                requests: http.requests.iter().map(|it| Weighted { name: &it.name, weight: it.weight }).collect(),
+                headers: &http.headers,
+                auth: http.auth.as_ref(),
+                tls: http.tls.as_ref(),
+                variables: &http.variables,
+                timeout: http.timeout,
+                max_in_flight: http.max_in_flight,
+                connection_lifetime: http.connection_lifetime,
+            },
+            (_, Some(grpc), _) => BuiltIn {
+                requests: grpc.requests.iter().map(|it| Weighted { name: &it.name, weight: it.weight }).collect(),
+                headers: &grpc.headers,
+                auth: grpc.auth.as_ref(),
+                tls: grpc.tls.as_ref(),
+                variables: &grpc.variables,
+                timeout: grpc.timeout,
+                max_in_flight: grpc.max_in_flight,
+                connection_lifetime: grpc.connection_lifetime,
+            },
+            (.., Some(tcp)) => BuiltIn {
+                requests: tcp.requests.iter().map(|it| Weighted { name: &it.name, weight: it.weight }).collect(),
+                tls: tcp.tls.as_ref(),
+                variables: &tcp.variables,
+                timeout: tcp.timeout,
+                max_in_flight: tcp.max_in_flight,
+                ..BuiltIn::default()
+            },
+            _ => return None,
+        })
     }
 
     /// Returns whether the load follows the `LoadTestShape` of a locustfile.
@@ -98,6 +151,36 @@ impl LoadSpec {
     pub fn script(&self) -> Option<&Script> {
         self.k6.as_ref().map(|k6| &k6.script).or(self.locust.as_ref().map(|locust| &locust.script))
     }
+}
+
+/// Fields that `http`, `grpc` and `tcp` share.
+#[derive(Clone, Debug, Default)]
+pub struct BuiltIn<'a> {
+    /// Requests to send.
+    pub requests: Vec<Weighted<'a>>,
+    /// Headers of all requests.
+    pub headers: &'a [RequestHeader],
+    /// Credentials of all requests.
+    pub auth: Option<&'a LoadAuth>,
+    /// Certificates.
+    pub tls: Option<&'a Tls>,
+    /// Values that change with each request.
+    pub variables: &'a [Variable],
+    /// Maximum duration of a request.
+    pub timeout: Option<Duration>,
+    /// Maximum number of concurrent requests.
+    pub max_in_flight: Option<u32>,
+    /// Maximum age of a connection.
+    pub connection_lifetime: Option<Duration>,
+}
+
+/// Request of any protocol.
+#[derive(Clone, Copy, Debug)]
+pub struct Weighted<'a> {
+    /// Name of the request.
+    pub name: &'a str,
+    /// Frequency of the request in relation to the others.
+    pub weight: Option<u32>,
 }
 
 /// Even change of the rate.
@@ -123,7 +206,7 @@ pub struct HttpLoad {
     #[schemars(length(max = 32))]
     pub headers: Vec<RequestHeader>,
     /// Credentials of all requests.
-    pub auth: Option<Auth>,
+    pub auth: Option<LoadAuth>,
     /// Certificates for URLs with the scheme `https`.
     pub tls: Option<Tls>,
     /// Values that change with each request. URLs and bodies contain them as `$(NAME)`.

@@ -1,20 +1,28 @@
 //! Built-in generator. It has an open model: each request starts at its planned time, however slowly the server responds.
 //!
 //! [`schedule`] plans the times, and [`request`] chooses and builds the requests. Each [`server`] has a [`pool`] of tasks, each of which
-//! performs one [`exchange`] at a time over a [`connection`].
+//! performs one [`exchange`] at a time with [`http`], [`grpc`] or [`tcp`]. [`reload`] and [`token`] keep the credentials current.
 //!
 //! This folder may use the configuration and the recorder.
 
 mod connection;
 mod exchange;
+mod grpc;
+mod head;
+mod http;
 mod origin;
 mod pool;
+mod reflection;
+mod reload;
 mod request;
 mod resolver;
 mod schedule;
+mod search;
 mod server;
+mod tcp;
 mod template;
 mod tls;
+mod token;
 
 #[cfg(test)]
 mod tests;
@@ -27,15 +35,17 @@ use std::{
 use tokio::time::{sleep, sleep_until, timeout};
 
 use crate::{
-    config::{Config, Http},
+    config::{Auth, BuiltIn, Config},
     recorder::Recorder,
     stop::{GRACE_PERIOD, Stop, elapsed_before},
 };
+use exchange::Client;
 use pool::{Job, Pool};
-use request::{Mix, Prepared};
+use request::{Call, Mix, Prepared};
 use schedule::Schedule;
 use server::Server;
 use soak_analysis::load::End;
+use token::Token;
 
 pub use request::{RequestError, check_request};
 
@@ -47,33 +57,52 @@ const LATE: Duration = Duration::from_millis(100);
 const MAX_BATCH: usize = 256;
 /// Maximum time to wait for the proxy in the worker's pod.
 const PROXY_TIMEOUT: Duration = Duration::from_secs(25);
+/// Maximum time to wait for the reflection of gRPC before the first request.
+const DESCRIPTION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Request with the queue of its server.
+struct Target {
+    request: Rc<Prepared>,
+    pool: Rc<Pool>,
+}
 
 /// Sends the requests of one worker, and waits for the last responses.
-pub(crate) async fn run(config: &Config, http: &Http, recorder: &Recorder, mut stop: Stop) -> Result<End, String> {
+pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mut stop: Stop) -> Result<End, String> {
+    let values = reload::Values::read(load);
+    let token = if let Some(Auth::OAuth2(login)) = &load.auth { Some(Token::new(login, load)?) } else { None };
     let mut pools: Vec<Rc<Pool>> = Vec::new();
     let mut targets = Vec::new();
-    for request in &http.requests {
+    for request in &load.requests {
         let prepared =
-            Prepared::new(request, http).map_err(|problem| format!("request {}: {problem}", request.name))?;
+            Prepared::new(request, load).map_err(|problem| format!("request {}: {problem}", request.name))?;
         let known = pools.iter().find(|pool| pool.server().origin == prepared.origin).cloned();
-        let pool = match known {
-            Some(pool) => pool,
-            None => pools
-                .push_mut(Pool::new(Server::new(prepared.origin.clone(), http, config.workers)?, http, recorder))
-                .clone(),
+        let pool = if let Some(pool) = known {
+            pool
+        } else {
+            let server = Server::new(prepared.origin.clone(), load, config.workers)?;
+            pools.push_mut(Pool::new(Client::new(server, token.clone(), recorder), load, recorder)).clone()
         };
-        targets.push((Rc::new(prepared), pool));
+        targets.push(Target { request: Rc::new(prepared), pool });
     }
-    if config.waits_for_proxy {
-        tokio::select! {
-            _ = timeout(PROXY_TIMEOUT, wait_for_connections(&pools)) => {}
-            () = stop.requested() => return Ok(End::Stopped),
+    let prepare = async {
+        if config.waits_for_proxy {
+            _ = timeout(PROXY_TIMEOUT, wait_for_connections(&pools)).await;
         }
+        // The first requests would otherwise wait for these answers. If they are missing, those requests fail with the cause.
+        if let Some(token) = &token {
+            token.start().await;
+        }
+        _ = timeout(DESCRIPTION_TIMEOUT, describe_methods(&targets)).await;
+    };
+    tokio::select! {
+        () = prepare => {}
+        () = stop.requested() => return Ok(End::Stopped),
     }
     recorder.start();
     let end = tokio::select! {
-        () = dispatch(config, http, &targets, recorder) => End::Finished,
+        () = dispatch(config, load, &targets, recorder) => End::Finished,
         () = stop.requested() => End::Stopped,
+        never = values.follow(load, &targets) => match never {},
     };
     let drain = async {
         while pools.iter().any(|pool| pool.unfinished() > 0) {
@@ -98,11 +127,19 @@ async fn wait_for_connections(pools: &[Rc<Pool>]) {
     }
 }
 
+async fn describe_methods(targets: &[Target]) {
+    for Target { request, pool } in targets {
+        if let Call::Grpc(call) = &request.call {
+            _ = call.describe(&pool.client).await;
+        }
+    }
+}
+
 /// Queues each request of this worker when it is due. Returns at the end of the duration.
-async fn dispatch(config: &Config, http: &Http, targets: &[(Rc<Prepared>, Rc<Pool>)], recorder: &Recorder) {
+async fn dispatch(config: &Config, load: &BuiltIn, targets: &[Target], recorder: &Recorder) {
     let (started, skipped) = (Instant::now(), elapsed_before(config));
-    let schedule = Schedule::new(http.rate, &http.stages);
-    let mut mix = Mix::new(http.requests.iter().map(|request| request.weight));
+    let schedule = Schedule::new(load.rate, &load.stages);
+    let mut mix = Mix::new(load.requests.iter().map(|request| request.weight));
     // The workers take turns, so together they send an even stream.
     let workers = u64::from(config.workers);
     let first = schedule.count_at(skipped).div_ceil(workers) * workers + u64::from(config.worker);
@@ -122,7 +159,7 @@ async fn dispatch(config: &Config, http: &Http, targets: &[(Rc<Prepared>, Rc<Poo
         if now > planned + LATE {
             recorder.update(|tick| tick.late += 1);
         }
-        let (request, pool) = &targets[mix.next()];
+        let Target { request, pool } = &targets[mix.next()];
         pool.submit(Job { request: request.clone(), number, start: now.min(planned + TIMER_SLACK) });
     }
     match config.duration {

@@ -11,7 +11,7 @@ use std::{
 
 use rustls::pki_types::ServerName;
 use tokio::{io::BufReader, net::TcpStream, time::timeout};
-use tokio_rustls::TlsConnector;
+use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use super::{
     connection::{Connection, failure_from},
@@ -20,7 +20,7 @@ use super::{
     tls,
 };
 use crate::{
-    config::{DEFAULT_CONNECTION_LIFETIME, Http},
+    config::{BuiltIn, DEFAULT_CONNECTION_LIFETIME},
     recorder::Failure,
 };
 
@@ -39,7 +39,7 @@ pub(super) struct Server {
     pub lifetime: Duration,
     pub resolver: Resolver,
     is_http2: bool,
-    tls: Option<(TlsConnector, ServerName<'static>)>,
+    tls: RefCell<Option<(TlsConnector, ServerName<'static>)>>,
     /// Idle connections with HTTP/1, or all with HTTP/2. The last one is preferred, so that those of a past stall expire.
     open: RefCell<Vec<Connection>>,
     /// Time between two replacements by this worker. Unset if connections are kept for their lifetime.
@@ -51,6 +51,12 @@ pub(super) struct Server {
     awaits_successor: Cell<bool>,
 }
 
+/// New connection without a protocol.
+pub(super) enum Stream {
+    Plain(TcpStream),
+    Tls(Box<TlsStream<BufReader<TcpStream>>>),
+}
+
 /// Connection that a request uses.
 pub(super) struct Lease {
     pub connection: Connection,
@@ -59,21 +65,28 @@ pub(super) struct Lease {
 }
 
 impl Server {
-    pub fn new(origin: Origin, http: &Http, workers: u32) -> Result<Rc<Self>, String> {
-        let tls = origin.is_tls.then(|| tls::connector(&http.tls, &origin.host, http.is_http2)).transpose()?;
-        let lifetime = http.connection_lifetime;
-        Ok(Rc::new(Self {
+    pub fn new(origin: Origin, load: &BuiltIn, workers: u32) -> Result<Rc<Self>, String> {
+        let lifetime = load.connection_lifetime;
+        let server = Self {
             resolver: Resolver::start(&origin.host, origin.port),
             origin,
             lifetime,
-            is_http2: http.is_http2,
-            tls,
+            is_http2: load.protocol.is_http2(),
+            tls: RefCell::default(),
             open: RefCell::default(),
             replacement_interval: (lifetime <= DEFAULT_CONNECTION_LIFETIME).then_some(REPLACEMENT_INTERVAL * workers),
             next_replacement: Cell::new(Instant::now()),
             successors_from: Cell::new(Instant::now()),
             awaits_successor: Cell::new(false),
-        }))
+        };
+        server.read_certificates(load)?;
+        Ok(Rc::new(server))
+    }
+
+    /// Reads the certificates for new connections.
+    pub fn read_certificates(&self, load: &BuiltIn) -> Result<(), String> {
+        self.tls.replace(self.origin.is_tls.then(|| tls::connector(load, &self.origin.host)).transpose()?);
+        Ok(())
     }
 
     /// Returns an open connection, if one has room for a request.
@@ -154,19 +167,23 @@ impl Server {
         })
     }
 
-    async fn open_connection(&self) -> Result<Connection, Failure> {
-        self.close_expired();
+    /// Opens a TCP connection, with TLS if the server has it.
+    pub async fn open_stream(&self) -> Result<Stream, Failure> {
         let stream = self.dial().await?;
         stream.set_nodelay(true).map_err(|error| failure_from(&error))?;
+        let Some((connector, name)) = self.tls.borrow().clone() else { return Ok(Stream::Plain(stream)) };
+        let handshake = connector.connect(name, BufReader::with_capacity(TLS_READ_SIZE, stream));
+        Ok(Stream::Tls(Box::new(handshake.await.map_err(|error| failure_from(&error))?)))
+    }
+
+    async fn open_connection(&self) -> Result<Connection, Failure> {
+        self.close_expired();
+        let stream = self.open_stream().await?;
         // Connections that were opened together must not all expire together.
-        let expires_at = || Instant::now() + self.lifetime.mul_f64(1.0 - fastrand::f64() / 4.0);
-        let connection = match &self.tls {
-            None => Connection::start(stream, self.is_http2, expires_at()).await,
-            Some((connector, name)) => {
-                let stream = BufReader::with_capacity(TLS_READ_SIZE, stream);
-                let stream = connector.connect(name.clone(), stream).await.map_err(|error| failure_from(&error))?;
-                Connection::start(stream, self.is_http2, expires_at()).await
-            }
+        let expires_at = Instant::now() + self.lifetime.mul_f64(1.0 - fastrand::f64() / 4.0);
+        let connection = match stream {
+            Stream::Plain(stream) => Connection::start(stream, self.is_http2, expires_at).await,
+            Stream::Tls(stream) => Connection::start(*stream, self.is_http2, expires_at).await,
         };
         connection.map_err(|error| failure_from(&error))
     }

@@ -1,5 +1,9 @@
 //! Tests of the built-in generator against servers on loopback.
 
+mod credentials;
+mod grpc;
+mod tcp;
+
 use std::{
     cell::RefCell,
     collections::BTreeMap,
@@ -13,7 +17,7 @@ use std::{
 
 use flate2::{Compression, write::GzEncoder};
 
-use crate::config::{Config, Generator, Http, Text};
+use crate::config::{BuiltIn, Config, Generator, Protocol, Text};
 use soak_analysis::load::{Tally, cause};
 
 const OK: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
@@ -37,7 +41,7 @@ fn add(log: &Log, connection: usize, head: String) -> Received {
 }
 
 /// Starts a server that handles each connection in a thread. Returns a load for it.
-fn listen(rate: u32, handle: impl Fn(TcpStream, usize, &Log) + Copy + Send + 'static) -> (Http, Log) {
+fn listen(rate: u32, handle: impl Fn(TcpStream, usize, &Log) + Copy + Send + 'static) -> (BuiltIn, Log) {
     let (listener, log) = (TcpListener::bind("127.0.0.1:0").unwrap(), Log::default());
     let (url, shared) = (format!("http://{}/", listener.local_addr().unwrap()), log.clone());
     thread::spawn(move || {
@@ -46,7 +50,7 @@ fn listen(rate: u32, handle: impl Fn(TcpStream, usize, &Log) + Copy + Send + 'st
             thread::spawn(move || handle(stream, connection, &log));
         }
     });
-    (Http::get(url, rate), log)
+    (BuiltIn::get(url, rate), log)
 }
 
 fn read_head(stream: &TcpStream) -> Option<String> {
@@ -55,7 +59,7 @@ fn read_head(stream: &TcpStream) -> Option<String> {
 }
 
 /// Starts a server for HTTP/1.1. Without a response, it closes the connection.
-fn http1(rate: u32, respond: fn(&Received) -> Option<Vec<u8>>) -> (Http, Log) {
+fn http1(rate: u32, respond: fn(&Received) -> Option<Vec<u8>>) -> (BuiltIn, Log) {
     listen(rate, move |mut stream, connection, log| {
         while let Some(response) = read_head(&stream).and_then(|head| respond(&add(log, connection, head))) {
             let _ = stream.write_all(&response);
@@ -72,7 +76,7 @@ enum Http2Server {
     TwoStreams,
 }
 
-fn http2(rate: u32, kind: Http2Server) -> (Http, Log) {
+fn http2(rate: u32, kind: Http2Server) -> (BuiltIn, Log) {
     let (http, log) = listen(rate, move |stream, connection, log| {
         stream.set_nonblocking(true).unwrap();
         tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
@@ -95,7 +99,7 @@ fn http2(rate: u32, kind: Http2Server) -> (Http, Log) {
             }
         });
     });
-    (Http { is_http2: true, ..http }, log)
+    (BuiltIn { protocol: Protocol::Http2, ..http }, log)
 }
 
 #[derive(Debug, Default)]
@@ -118,12 +122,12 @@ fn run(config: &Config) -> Sent {
     sent.take()
 }
 
-fn send(http: Http, seconds: u64) -> Sent {
-    run(&Config::new(Generator::Http(Box::new(http)), Some(Duration::from_secs(seconds))))
+fn send(http: BuiltIn, seconds: u64) -> Sent {
+    run(&Config::new(Generator::BuiltIn(Box::new(http)), Some(Duration::from_secs(seconds))))
 }
 
-fn keeping_connections(http: Http) -> Http {
-    Http { connection_lifetime: Duration::from_hours(1), ..http }
+fn keeping_connections(http: BuiltIn) -> BuiltIn {
+    BuiltIn { connection_lifetime: Duration::from_hours(1), ..http }
 }
 
 #[test]
@@ -155,7 +159,7 @@ fn request_that_idle_connection_has_not_read_is_sent_again_only_if_idempotent() 
 
 #[test]
 fn no_connection_carries_most_requests_unless_lifetime_is_long() {
-    let busiest = |(http, log): (Http, Log)| {
+    let busiest = |(http, log): (BuiltIn, Log)| {
         assert_eq!(send(http, 3).tally.successes(), 300);
         let mut counts = BTreeMap::<usize, u32>::new();
         log.lock().unwrap().iter().for_each(|request| *counts.entry(request.connection).or_default() += 1);
@@ -165,7 +169,7 @@ fn no_connection_carries_most_requests_unless_lifetime_is_long() {
     assert!(busiest(server()) < 100);
     assert!(busiest(http2(100, Http2Server::TwoStreams)) < 100);
     let (http, log) = server();
-    assert_eq!(busiest((Http { max_in_flight: 1, ..keeping_connections(http) }, log)), 300);
+    assert_eq!(busiest((BuiltIn { max_in_flight: 1, ..keeping_connections(http) }, log)), 300);
 }
 
 #[test]
@@ -186,7 +190,7 @@ fn http2_fails_only_requests_that_server_has_failed() {
         let (mut http, log) = http2(50, kind);
         http.requests[0].method = "POST".into();
         http.requests[0].headers.push(("Host".into(), Text::Value("shop.test".into())));
-        let sent = send(Http { timeout: Duration::from_secs(5), ..keeping_connections(http) }, 2);
+        let sent = send(BuiltIn { timeout: Duration::from_secs(5), ..keeping_connections(http) }, 2);
         assert_eq!((sent.tally.requests, sent.tally.failures), (100, failures), "{sent:?}");
         let log = log.lock().unwrap();
         assert_eq!((log.len(), log[0].head.as_str()), (100, "http://shop.test/"));
@@ -196,11 +200,11 @@ fn http2_fails_only_requests_that_server_has_failed() {
 #[test]
 fn requests_that_hang_until_stop_are_timeouts() {
     let (http, _) = listen(10, |stream, _, _| while read_head(&stream).is_some() {});
-    let http = Http { timeout: Duration::from_mins(5), ..http };
+    let http = BuiltIn { timeout: Duration::from_mins(5), ..http };
     let deadline_file = std::env::temp_dir().join(format!("soak-deadline-{}", std::process::id()));
     // The worker reads the deadline at its start, and after five seconds.
     std::fs::write(&deadline_file, (crate::recorder::milliseconds_since_1970() / 1_000 + 4).to_string()).unwrap();
-    let config = Config::new(Generator::Http(Box::new(http)), None);
+    let config = Config::new(Generator::BuiltIn(Box::new(http)), None);
     let Sent { tally, dropped, .. } = run(&Config { deadline_file: Some(deadline_file.clone()), ..config });
     std::fs::remove_file(deadline_file).unwrap();
     assert!(tally.requests > 0 && dropped == 0, "{dropped} {tally:?}");
@@ -244,7 +248,7 @@ fn requests_start_when_proxy_listens() {
     // A socket that is bound but doesn't listen refuses connections, and keeps its port.
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
-    let http = Http::get(format!("http://{}/", socket.local_addr().unwrap()), 10);
+    let http = BuiltIn::get(format!("http://{}/", socket.local_addr().unwrap()), 10);
     thread::spawn(move || {
         thread::sleep(Duration::from_secs(2));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().unwrap();
@@ -255,6 +259,6 @@ fn requests_start_when_proxy_listens() {
             let _ = stream.write_all(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
         }
     });
-    let config = Config::new(Generator::Http(Box::new(http)), Some(Duration::from_secs(1)));
+    let config = Config::new(Generator::BuiltIn(Box::new(http)), Some(Duration::from_secs(1)));
     assert_eq!(run(&Config { waits_for_proxy: true, ..config }).tally.successes(), 10);
 }
