@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{PASSWORD, allow_faults, apply_all, create_secret, events, soak, workload};
-use crate::support::{Namespace, Operator, operator_image, phase, script, wait_for};
+use crate::support::{Namespace, Operator, is_running, operator_image, phase, script, wait_for};
 use soak_api::checkpoint::RunPhase;
 
 #[tokio::test]
@@ -12,19 +12,21 @@ async fn generated_soak_has_all_permissions_and_tests_its_faults() {
     let _operator = Operator::start_in_namespace(&namespace, "soak-system", &["--helper-image", &operator_image()]);
     create_secret(&namespace).await;
     namespace.apply(workload("StatefulSet", "db", "trap exit TERM; sleep 999 & wait")).await;
-    let (manifests, hints) = soak(&namespace, &["init", "sts/db"]);
+    let (manifests, hints) = soak(&namespace, &["init", "sts/db", "--duration=2m"]);
     assert!(hints.contains("only one replica") && hints.contains("no Service selects"), "{hints}");
     assert!(soak(&namespace, &["init", "deployment/db"]).1.contains("Deployment db not found"));
 
     allow_faults(&namespace).await;
     apply_all(&namespace, &manifests).await;
-    namespace
-        .wait_until("db", "reached its last phase", |run| {
-            run.status.as_ref().is_some_and(|it| it.current_step.contains("serve"))
-        })
-        .await;
+    namespace.wait_until("db", "started", |run| is_running(run, "serve")).await;
     let (findings, _) = soak(&namespace, &["doctor", "db"]);
     assert!(findings.contains("The service accounts of the runs have all permissions"), "{findings}");
+    let run = namespace.wait_until_finished("db").await;
+    let (_, last_line) = soak(&namespace, &["wait", "db"]);
+    for text in [&run.status.as_ref().unwrap().message, &last_line] {
+        assert!(phase(&run) == RunPhase::Succeeded && text.contains("no work was tested"), "{text}");
+    }
+    assert!(!manifests.contains("nodes/proxy") && last_line.contains("1 injected fault"), "{last_line}");
     let events = events(&namespace).await;
     assert!(!events.contains("PermissionMissing") && !events.contains("AlertFiring"), "{events}");
     namespace.delete().await;

@@ -85,7 +85,7 @@ pub struct Options {
     /// Number of cycles in `growth`, `long-run` and `analysis`. Defaults to 10,000.
     #[arg(long)]
     cycles: Option<u64>,
-    /// Manifest in `manifests`, such as `restarts`, or workloads in `leaks`, such as `nginx,go-heap`. Defaults to all.
+    /// Manifest in `manifests`, such as `restarts`, or workloads in `leaks` and `first-soak`, such as `nginx,go-heap`. Defaults to all.
     #[arg(long)]
     manifest: Option<String>,
     /// CSV file with measured durations of equal runs, for `verdicts`. Each line is `BENCHMARK,FORK,VALUE,...`, with values around 1.
@@ -173,7 +173,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             command.arg("--compare-with").args([tools::path("vegeta")?, tools::oha()?, tools::debian("wrk")?]);
             return last_line(command);
         }
-        (first_soak::NAME, Some(cluster)) => return first_soak::run(cluster),
+        (first_soak::NAME, Some(cluster)) => return first_soak::run(cluster, options.manifest.as_deref()),
         (leaks::NAME, Some(cluster)) => return leaks::run(cluster, options.manifest.as_deref()),
         (real_faults::NAME, Some(cluster)) => return real_faults::run(cluster),
         (long_run::NAME, Some(cluster)) => return long_run::run(cluster, options.cycles.unwrap_or(10_000)),

@@ -10,6 +10,17 @@ use crate::{
 /// Note on the memory that `podUsage` monitors measure.
 pub const WORKING_SET: &str = "this working set includes cached files, which a podLeaks monitor leaves out";
 
+/// Note on a run that [only watches](only_watches).
+pub const NO_WORK: &str = "no work was tested, because the run sends no load";
+
+/// Returns whether a run without loads only waits and disturbs pods while it searches their logs or leaks. The arguments are the kinds of
+/// the steps of its cycles, and those of its monitors.
+pub fn only_watches(steps: &[&str], monitors: &[&str]) -> bool {
+    steps.contains(&"sleep")
+        && steps.iter().all(|kind| ["assert", "inject", "patch", "sleep", "wait"].contains(kind))
+        && monitors.iter().any(|kind| ["podLeaks", "podLogs"].contains(kind))
+}
+
 impl Reason {
     /// Returns whether a run that fails for this reason has found that the system under test misses its criteria.
     pub const fn judges_system(&self) -> bool {

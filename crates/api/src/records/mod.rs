@@ -30,7 +30,7 @@ pub use history::{CycleHistory, FaultCounts, Period};
 pub use index::{Index, IndexSchema, IndexedFile};
 pub use inspection::{Collection, InspectionRecord, ProfileRecord, SiteRecord};
 pub use load::{FaultImpact, Figures, LoadRecord, PointRecord, RequestsRecord};
-pub use meaning::{WORKING_SET, describe_untested, find_untested};
+pub use meaning::{NO_WORK, WORKING_SET, describe_untested, find_untested, only_watches};
 pub use measurements::MetricValues;
 pub use monitor::{AlertRecord, BucketRecord, MonitorRecord, SeriesRecord};
 pub use provenance::{CrdVersion, ObjectState, Provenance, Snapshot, SnapshotTrigger};

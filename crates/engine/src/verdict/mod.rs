@@ -10,7 +10,7 @@ use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
     Reason, RunState,
     checkpoint::{Cause, CheckResult, Outcome, RunPhase},
-    records::SuccessRate,
+    records::{NO_WORK, SuccessRate, only_watches},
     spec::criteria::EarlyStop,
 };
 use soak_plan::Plan;
@@ -115,6 +115,7 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> Conclusion {
                 (reason, format!("{message}; {}", note.message))
             }
         });
+    let message = if tests_no_work(plan) { format!("{message}; {NO_WORK}") } else { message };
     let conclusion = apply_checks(reason, message, status);
     let has_failed = matches!(conclusion.reason, Reason::CriteriaNotMet | Reason::InfrastructureError);
     match loads::find_unjudged_failure(plan, status).filter(|_| !has_failed) {
@@ -125,6 +126,12 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> Conclusion {
         },
         None => conclusion,
     }
+}
+
+fn tests_no_work(plan: &Plan) -> bool {
+    let steps: Vec<&str> = plan.phases.iter().flat_map(|phase| &phase.steps).map(|step| step.action.kind()).collect();
+    let monitors: Vec<&str> = plan.monitors.iter().map(|monitor| monitor.source.kind()).collect();
+    plan.loads.is_empty() && only_watches(&steps, &monitors)
 }
 
 /// Combines the verdict on the cycles with the results of the checks. The worse one counts, and comes first in the message.

@@ -40,7 +40,7 @@ pub(super) async fn init(cluster: &Cluster, options: &InitOptions) -> Result<Exi
     print(&format!("{}{roles}---\n{}", soak.header, soak.manifest))?;
     if roles.contains("nodes/proxy") {
         warn(format_args!(
-            "warning: the cluster has no metrics-server, so the leak check needs the far-reaching permission nodes/proxy"
+            "warning: without ephemeral containers and metrics-server, the leak check needs the far-reaching permission nodes/proxy"
         ));
     }
     soak.hints.iter().for_each(|hint| warn(format_args!("{hint}")));

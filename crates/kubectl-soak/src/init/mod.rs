@@ -1,176 +1,157 @@
-//! A ready soak for a workload: load, rolling restarts, killed pods, a leak check and log patterns.
+//! A ready soak for a workload: load, a leak check, a rolling restart, a killed pod and log patterns.
 //!
 //! Only [`Workload::read`] uses the cluster. This folder may use the quoting of roles.
 
+mod dependencies;
+mod inspection;
+mod options;
+mod ports;
+mod render;
+mod script;
 #[cfg(test)]
 mod tests;
 mod traffic;
 mod weaknesses;
 mod workload;
 
-use minijinja::{Environment, context, syntax::SyntaxConfig};
-use serde_json::{Value, json};
-
-use crate::{access::scalar, error::CliError, report::ReportError};
-use soak_api::{Duration, format, spec::load::MAX_RATE};
-use soak_plan::{permissions::referenced_secrets, schedule::CronSchedule};
+use crate::{error::CliError, report::ReportError};
+use script::Script;
+use soak_api::Duration;
+use soak_plan::schedule::CronSchedule;
 use traffic::Traffic;
+
+pub use options::Shape;
 pub use workload::{Workload, WorkloadRef};
 
 /// Shortest duration in which the leak check gets enough samples.
 const MIN_DURATION: Duration = Duration::from_secs(120);
-/// Estimated duration of the restart and the killed pod in each cycle, in seconds.
-const DISRUPTION_SECONDS: u64 = 30;
-/// Highest rate at which each request opens a connection. A closed connection blocks its port for a minute.
-const MAX_CONNECTION_RATE: u32 = 200;
-/// Number of replicas above which the monitors of usage and logs can't cover all pods during a restart.
-const MAX_REPLICAS: (u64, u64) = (12, 30);
-/// Number of requests per second that one worker sends.
-const RATE_PER_WORKER: u32 = 2_000;
+/// Default rate for each replica. In the default duration, a pod that keeps 1 KB of each request then has a leak.
+const RATE_PER_REPLICA: u32 = 50;
+/// Number of replicas beyond which the default rate doesn't grow.
+const MAX_LOADED_REPLICAS: u64 = 4;
+/// Number of replicas above which a `podUsage` monitor can't cover all pods during a restart.
+const MAX_MEASURED_REPLICAS: u64 = 12;
+/// The same for a `podLogs` monitor.
+const MAX_LOGGED_REPLICAS: u64 = 30;
 /// Maximum length of the name of a workload in the names of the generated objects.
 const MAX_NAME: usize = 40;
-const MEBIBYTE: f64 = 1_048_576.0;
-
-/// Options that adapt the soak.
-#[derive(Clone, Debug, clap::Args)]
-pub struct Shape {
-    /// Duration of the run, at least 2m. A longer run finds slower leaks.
-    #[arg(long, default_value = "5m")]
-    pub duration: Duration,
-    /// Cron schedule in UTC, such as "0 2 * * *". With it, the soak is a `SoakSchedule`.
-    #[arg(long, value_name = "CRON")]
-    pub schedule: Option<String>,
-    /// Number of requests per second. With 0, the soak sends no load.
-    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(..=i64::from(MAX_RATE)))]
-    pub rate: u32,
-}
 
 /// Generated soak, without its roles.
 pub struct Soak {
     /// Comment with the weaknesses and the next commands.
     pub header: String,
-    /// YAML of the run or the schedule.
+    /// YAML of the run or the schedule, after the ConfigMap of its script.
     pub manifest: String,
     /// The same information as in the header, for a user who redirects the manifests to a file.
     pub hints: Vec<String>,
 }
 
+/// Decisions from which the manifest and the hints follow.
+struct Design<'a> {
+    workload: &'a Workload,
+    shape: &'a Shape,
+    /// Name of the run.
+    name: String,
+    rate: u32,
+    /// Requests to the workload, or the reason why the soak has no load.
+    traffic: Result<Traffic, String>,
+    script: Option<Script>,
+}
+
 impl Soak {
     pub fn new(workload: &Workload, shape: &Shape) -> Result<Self, CliError> {
-        check(workload, shape).map_err(CliError::InvalidWorkload)?;
-        let name = soak_api::text::head(&workload.name, MAX_NAME).replace('.', "-").trim_end_matches('-').to_owned();
-        let traffic = if shape.rate == 0 { Err("--rate is 0".to_owned()) } else { Traffic::find(workload) };
-        let mut hints: Vec<String> =
-            weaknesses::find(workload, traffic.is_ok()).iter().map(|it| format!("Weakness: {it}")).collect();
-        hints.extend(traffic.as_ref().err().map(|cause| format!("The soak sends no load, because {cause}.")));
-        if workload.replicas() > MAX_REPLICAS.0 {
-            hints.push(format!(
-                "The soak has no leak check, because a check covers at most {} replicas.",
-                MAX_REPLICAS.0
-            ));
-        }
-        if workload.replicas() > MAX_REPLICAS.1 {
-            hints.push(format!(
-                "The soak searches no logs, because a monitor covers at most {} replicas.",
-                MAX_REPLICAS.1
-            ));
-        }
-        hints.extend(commands(workload, &name, shape));
+        let design = Design::new(workload, shape).map_err(CliError::InvalidWorkload)?;
+        let hints = [weaknesses::find(&design), design.describe(), design.commands()].concat();
         let title = format!("Soak of {} {} in namespace {}.", workload.kind, workload.name, workload.namespace);
         let header =
             [&title].into_iter().chain(&hints).map(|line| ["# ", &line.replace('\n', " "), "\n"].concat()).collect();
-        let manifest = render(workload, &name, shape, traffic.ok().as_ref()).map_err(ReportError::from)?;
+        let manifest = render::files(&design)? + &render::manifest(&design).map_err(ReportError::from)?;
         Ok(Self { header, manifest, hints })
     }
 }
 
-fn check(workload: &Workload, shape: &Shape) -> Result<(), String> {
-    if shape.duration < MIN_DURATION {
-        return Err(format!("--duration: must be at least {MIN_DURATION}"));
-    }
-    if let Some(Err(error)) = shape.schedule.as_deref().map(|schedule| CronSchedule::parse(schedule, None)) {
-        return Err(format!("--schedule: {}", error.problem));
-    }
-    if workload.replicas() == 0 {
-        return Err(format!("{} {} has no pods; scale it up first", workload.kind, workload.name));
-    }
-    Ok(())
-}
-
-fn commands(workload: &Workload, name: &str, shape: &Shape) -> Vec<String> {
-    let namespace = &workload.namespace;
-    let label = format!(
-        "  kubectl label namespace {namespace} soak.dev/injection=allowed --overwrite   # allows faults in this namespace"
-    );
-    let command = if shape.schedule.is_some() { "trigger" } else { "wait" };
-    let mut lines = vec![
-        "The soak restarts the workload and deletes its pods. To start it, save it as soak.yaml, and then:".to_owned(),
-    ];
-    lines.push(label);
-    lines.push("  kubectl apply -f soak.yaml".into());
-    lines.push(format!("  kubectl soak {command} {name} -n {namespace} --report report"));
-    lines
-}
-
-fn render(
-    workload: &Workload,
-    name: &str,
-    shape: &Shape,
-    traffic: Option<&Traffic>,
-) -> Result<String, minijinja::Error> {
-    let seconds = shape.duration.as_std().as_secs();
-    // Each cycle replaces all pods, and only a long life shows a leak.
-    let cycles = match seconds {
-        ..240 => 1,
-        240..1_800 => 2,
-        _ => 6,
-    };
-    let serve = Duration::from_secs(seconds / cycles - DISRUPTION_SECONDS);
-    // A pod may grow by a twentieth of its limit in each life. Less is often a warm-up.
-    let growth = workload.memory_limit().map_or(8.0 * MEBIBYTE, |limit| (limit / 20.0).max(4.0 * MEBIBYTE));
-    let per_hour = (growth / serve.as_std().as_secs_f64() * 3_600.0 / MEBIBYTE).ceil();
-    let mut environment = Environment::new();
-    environment
-        .set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true).build()?);
-    environment.add_filter("text", |text: &str| scalar(&text.replace("${", "$${")));
-    environment.add_template("run", include_str!("run.yaml.j2"))?;
-    environment.add_template("soak", include_str!("soak.yaml.j2"))?;
-    let values = context! {
-        name,
-        cycles,
-        namespace => &workload.namespace,
-        schedule => shape.schedule.clone(),
-        duration => shape.duration.to_string(),
-        rate => shape.rate,
-        connection_lifetime => if shape.rate <= MAX_CONNECTION_RATE { "1ms" } else { "1s" },
-        workers => shape.rate.div_ceil(RATE_PER_WORKER),
-        traffic => minijinja::Value::from(minijinja::value::Serde(traffic)),
-        object => format!("{{apiVersion: apps/v1, kind: {}, name: {}}}", workload.kind, scalar(&workload.name)),
-        selector => flow(&json!(workload.pods.selector)),
-        container => workload.container().map(|it| it.name.as_str()),
-        secrets => referenced_secrets(&json!(workload.pod())).into_iter().take(32).collect::<Vec<_>>(),
-        restarts => workload.can_restart(),
-        killed => workload.killed_pods(),
-        serve => serve.to_string(),
-        interval => Duration::from_secs((serve.as_std().as_secs() / 24).clamp(5, 60)).to_string(),
-        has_leak_check => workload.replicas() <= MAX_REPLICAS.0,
-        has_log_monitor => workload.replicas() <= MAX_REPLICAS.1,
-        growth => format::bytes(growth),
-        per_hour => format!("{per_hour}Mi"),
-    };
-    let run = environment.get_template("run")?.render(&values)?;
-    environment.get_template("soak")?.render(context! { run => run.trim_end(), ..values })
-}
-
-/// Returns a selector as YAML on one line.
-fn flow(value: &Value) -> String {
-    let join = |parts: Vec<String>| parts.join(", ");
-    match value {
-        Value::Object(fields) => {
-            format!("{{{}}}", join(fields.iter().map(|(key, it)| format!("{}: {}", scalar(key), flow(it))).collect()))
+impl<'a> Design<'a> {
+    fn new(workload: &'a Workload, shape: &'a Shape) -> Result<Self, String> {
+        if shape.duration < MIN_DURATION {
+            return Err(format!("--duration: must be at least {MIN_DURATION}"));
         }
-        Value::Array(items) => format!("[{}]", join(items.iter().map(flow).collect())),
-        Value::String(text) => scalar(text),
-        other => other.to_string(),
+        if let Some(Err(error)) = shape.schedule.as_deref().map(|schedule| CronSchedule::parse(schedule, None)) {
+            return Err(format!("--schedule: {}", error.problem));
+        }
+        if workload.replicas() == 0 {
+            return Err(format!("{} {} has no pods; scale it up first", workload.kind, workload.name));
+        }
+        let loaded = u32::try_from(workload.replicas().min(MAX_LOADED_REPLICAS)).unwrap_or(1);
+        let rate = shape.rate.unwrap_or(RATE_PER_REPLICA * loaded);
+        let traffic = match ports::choose(workload, shape.port.as_deref()) {
+            Err(problem) if shape.port.is_some() => return Err(format!("--port: {problem}")),
+            Err(problem) if shape.path.is_some() => return Err(format!("--path: {problem}")),
+            _ if rate == 0 => Err("--rate is 0".into()),
+            port => port.map(|port| Traffic::new(&port, shape.path.as_deref())),
+        };
+        let name = soak_api::text::head(&workload.name, MAX_NAME).replace('.', "-").trim_end_matches('-').to_owned();
+        Ok(Self { workload, shape, name, rate, traffic, script: shape.read_script()? })
+    }
+
+    const fn has_load(&self) -> bool {
+        self.traffic.is_ok() || self.script.is_some()
+    }
+
+    /// Returns why even a flawless program loses requests while its pods are replaced.
+    fn outage(&self) -> Option<&'static str> {
+        let is_headless = self.traffic.as_ref().is_ok_and(|traffic| traffic.is_headless);
+        match self.workload.replicas() {
+            _ if !self.has_load() => None,
+            1 => Some("there is only one pod"),
+            _ => is_headless.then_some("clients keep the old addresses of a headless Service"),
+        }
+    }
+
+    fn has_growth_check(&self) -> bool {
+        self.workload.inspection_obstacle.is_some() && self.workload.replicas() <= MAX_MEASURED_REPLICAS
+    }
+
+    fn has_log_monitor(&self) -> bool {
+        self.workload.replicas() <= MAX_LOGGED_REPLICAS
+    }
+
+    /// Says what the soak sends, and what it leaves out.
+    fn describe(&self) -> Vec<String> {
+        let mut lines = vec![match (&self.script, &self.traffic) {
+            (Some(script), traffic) => {
+                let files: Vec<&str> = script.files.keys().map(String::as_str).collect();
+                let target = traffic.as_ref().map_or("its own URLs", |traffic| &traffic.base_url);
+                format!("The script gets {target}, and these files of its directory: {}.", files.join(", "))
+            }
+            (None, Ok(traffic)) => traffic.describe(),
+            (None, Err(cause)) => format!("The soak sends no load and tests no work, because {cause}."),
+        }];
+        lines.extend(self.outage().map(|cause| format!("Requests may fail while pods are replaced, because {cause}.")));
+        if let Some(obstacle) = &self.workload.inspection_obstacle {
+            lines.push(if self.has_growth_check() {
+                format!("The leak check sees only the working set and names no function, because {obstacle}.")
+            } else {
+                format!("The soak has no leak check, because {obstacle}, and podUsage covers at most {MAX_MEASURED_REPLICAS} replicas.")
+            });
+        }
+        if !self.has_log_monitor() {
+            lines.push(format!(
+                "The soak searches no logs, because a monitor covers at most {MAX_LOGGED_REPLICAS} replicas."
+            ));
+        }
+        lines
+    }
+
+    fn commands(&self) -> Vec<String> {
+        let (name, namespace) = (&self.name, &self.workload.namespace);
+        let command = if self.shape.schedule.is_some() { "trigger" } else { "wait" };
+        vec![
+            "The soak restarts the workload and deletes its pods. To start it, save it as soak.yaml, and then:".into(),
+            format!(
+                "  kubectl label namespace {namespace} soak.dev/injection=allowed --overwrite   # allows faults in this namespace"
+            ),
+            "  kubectl apply -f soak.yaml".into(),
+            format!("  kubectl soak {command} {name} -n {namespace} --report report"),
+        ]
     }
 }

@@ -1,7 +1,8 @@
 //! Soaks for workloads as users have them.
 
-use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
+use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
 use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 
 use super::{
     workload::{Kind, Strategy},
@@ -10,7 +11,7 @@ use super::{
 use crate::{commands::validate, input::manifest};
 
 fn shape(duration: &str) -> Shape {
-    Shape { duration: duration.parse().unwrap(), schedule: None, rate: 50 }
+    Shape { duration: duration.parse().unwrap(), ..Shape::default() }
 }
 
 fn typed<T: DeserializeOwned>(object: Value) -> T {
@@ -45,16 +46,42 @@ fn shop() -> Workload {
             service("web", "10.0.0.2", "shop"),
         ],
         budgets: vec![typed(json!({"metadata": {"name": "shop"}, "spec": {"selector": {}, "minAvailable": "50%"}}))],
+        config_maps: Vec::new(),
+        inspection_obstacle: None,
     }
+}
+
+/// Returns the last workload of a file in `examples/first-soak`.
+fn example(name: &str) -> Workload {
+    let path = format!("{}/../../examples/first-soak/{name}.yaml", env!("CARGO_MANIFEST_DIR"));
+    let objects = manifest::parse(name, &std::fs::read_to_string(path).unwrap()).unwrap();
+    let mut workload = Workload { services: Vec::new(), budgets: Vec::new(), ..shop() };
+    for object in objects.into_iter().map(|it| it.value) {
+        match object["kind"].as_str().unwrap() {
+            "Service" => workload.services.push(typed(object)),
+            "Deployment" => workload.pods = typed::<Deployment>(object).into(),
+            "StatefulSet" => (workload.kind, workload.pods) = (Kind::StatefulSet, typed::<StatefulSet>(object).into()),
+            _ => {}
+        }
+    }
+    workload
+}
+
+/// Returns a workload with one container and one Service.
+fn serving(ports: &Value) -> Workload {
+    let mut workload = shop();
+    workload.pods.template.spec = typed(json!({"containers": [{"name": "main"}]}));
+    let spec = json!({"selector": {"app": "shop"}, "ports": ports});
+    Workload { services: vec![typed(json!({"metadata": {"name": "shop"}, "spec": spec}))], ..workload }
 }
 
 /// Returns the manifest, which must be valid without a warning, and the weaknesses.
 fn generate(workload: &Workload, shape: &Shape) -> (Value, String) {
     let soak = Soak::new(workload, shape).unwrap();
     let manifests = manifest::parse("soak.yaml", &(soak.header + &soak.manifest)).unwrap();
-    let checked = validate::validate(&manifests, false).remove(0);
+    let checked = validate::validate(&manifests, false).pop().unwrap();
     assert!(checked.problems.is_empty() && checked.warnings.is_empty(), "{}\n{}", checked.lines(), soak.manifest);
-    (manifests[0].value.clone(), soak.hints.join("\n"))
+    (manifests.last().unwrap().value.clone(), soak.hints.join("\n"))
 }
 
 #[test]
@@ -66,17 +93,23 @@ fn soak_follows_service_probe_limit_and_budget() {
         "{hints}"
     );
     assert_eq!(spec["loads"][0]["http"]["requests"][0]["url"], "http://web:81/ready?a=$${b}");
-    let target = &spec["phases"][1]["steps"][0]["inject"]["template"]["target"];
+    let target = &spec["phases"][2]["steps"][0]["inject"]["template"]["target"];
     assert_eq!(*target, json!({"selector": {"matchLabels": {"app": "shop", "canary": "true"}}, "count": 2}));
     let thresholds: Vec<&Value> =
         spec["criteria"]["checks"].as_array().unwrap().iter().map(|check| &check["max"]).collect();
-    assert_eq!(thresholds, ["0%", "2s", "39Mi"]);
+    assert_eq!(thresholds, ["0%", "2s"]);
+    assert_eq!(
+        [&spec["criteria"]["checks"][1]["window"], &spec["monitors"][1]["podLeaks"]["container"]],
+        ["1m", "web"]
+    );
+    assert_eq!(spec["phases"][0]["steps"][0]["sleep"]["duration"], "7h59m15s");
     assert_eq!((&spec["duration"], &spec["evidence"]["redact"][0]["secretName"]), (&json!("8h"), &json!("db")));
 }
 
 #[test]
 fn schedule_has_separate_account() {
-    let (schedule, _) = generate(&shop(), &Shape { schedule: Some("0 2 * * *".into()), rate: 5_000, ..shape("1h") });
+    let (schedule, _) =
+        generate(&shop(), &Shape { schedule: Some("0 2 * * *".into()), rate: Some(5_000), ..shape("1h") });
     let (spec, run) = (&schedule["spec"], &schedule["spec"]["runTemplate"]["spec"]);
     assert_eq!(
         [&spec["schedule"], &spec["serviceAccountName"], &run["serviceAccountName"]],
@@ -91,16 +124,15 @@ fn each_weakness_names_its_step() {
     let mut workload = Workload { budgets: Vec::new(), ..shop() };
     workload.pods.template.spec =
         typed(json!({"containers": [{"name": "web", "ports": [{"name": "web", "containerPort": 8_080}]}]}));
-    workload.pods.replicas = 1;
     workload.pods.strategy = Strategy::Recreate;
     let (run, hints) = generate(&workload, &shape("5m"));
     let weaknesses: Vec<&str> = hints.lines().filter(|line| line.starts_with("Weakness")).collect();
     let expected = [
-        ("one replica", "kill"),
         ("readiness", "restart"),
         ("preStop", "restart"),
         ("strategy", "restart"),
         ("memory limit", "serve"),
+        ("disruption budget", "kill"),
     ];
     assert_eq!(weaknesses.len(), expected.len(), "{hints}");
     for (line, (weakness, step)) in weaknesses.into_iter().zip(expected) {
@@ -110,19 +142,121 @@ fn each_weakness_names_its_step() {
 }
 
 #[test]
-fn workload_without_http_or_rollouts_still_gets_soak() {
-    let mut workload = Workload { kind: Kind::DaemonSet, ..shop() };
-    workload.services = vec![typed(
-        json!({"metadata": {"name": "redis"}, "spec": {"selector": {"app": "shop"}, "ports": [{"port": 6_379}]}}),
-    )];
+fn workload_without_inspector_or_rollouts_still_gets_soak() {
+    let mut workload = Workload { inspection_obstacle: Some("a policy forbids it".into()), ..shop() };
+    let (run, hints) = generate(&workload, &shape("8h"));
+    assert!(run["spec"]["criteria"]["checks"][2]["max"] == "7Mi" && hints.contains("a policy forbids it"), "{run}");
     let spec = json!({"selector": workload.pods.selector, "template": workload.pods.template, "updateStrategy": {"type": "OnDelete"}});
     workload.pods = typed::<DaemonSet>(json!({"spec": spec, "status": {"desiredNumberScheduled": 40}})).into();
-    let (run, hints) = generate(&workload, &shape("2m"));
-    assert!(run["spec"]["loads"].is_null() && run["spec"]["phases"][0]["name"] == "kill");
-    assert!(
-        ["no port of the Service redis", "no leak check", "searches no logs"].iter().all(|it| hints.contains(it)),
-        "{hints}"
+    let (run, hints) = generate(&Workload { kind: Kind::DaemonSet, services: Vec::new(), ..workload }, &shape("2m"));
+    assert!(run["spec"]["loads"].is_null() && run["spec"]["phases"][1]["name"] == "kill");
+    assert!(["no Service", "no leak check", "searches no logs"].iter().all(|it| hints.contains(it)), "{hints}");
+}
+
+#[test]
+fn load_goes_to_clients_port_of_main_container() {
+    for (name, protocol, address) in
+        [("nats", "tcp", "shop:4222"), ("redis", "tcp", "shop:6379"), ("etcd", "grpc", "shop:2379")]
+    {
+        let (run, _) = generate(&example(name), &shape("5m"));
+        assert_eq!(run["spec"]["loads"][0][protocol]["address"], address, "{name}");
+    }
+}
+
+#[test]
+fn protocol_follows_app_protocol_name_and_number() {
+    for (port, field, expected) in [
+        (json!({"port": 8_080, "name": "grpc"}), "/grpc/requests/0/expectedStatus/3", "Unimplemented"),
+        (json!({"port": 80, "name": "http", "appProtocol": "grpc"}), "/grpc/address", "shop:80"),
+        (json!({"port": 81, "appProtocol": "kubernetes.io/h2c"}), "/http/protocol", "HTTP2"),
+        (json!({"port": 81, "name": "grpc-web"}), "/http/requests/0/url", "http://shop:81/"),
+        (json!({"port": 443}), "/http/requests/0/url", "https://shop:443/"),
+        (json!({"port": 5_000, "name": "tcp-sql"}), "/tcp/address", "shop:5000"),
+    ] {
+        let ports = json!([port, {"port": 9_090, "name": "http-metrics"}, {"port": 7_000, "name": "gossip"}]);
+        let (run, _) = generate(&serving(&ports), &shape("5m"));
+        assert_eq!(run["spec"]["loads"][0].pointer(field), Some(&json!(expected)), "{ports}");
+    }
+}
+
+#[test]
+fn undecided_port_is_named_and_options_choose() {
+    let workload = serving(&json!([{"port": 1_883, "name": "mqtt"}, {"port": 5_672, "name": "amqp"}]));
+    let (run, hints) = generate(&workload, &shape("5m"));
+    assert!(run["spec"]["loads"].is_null() && hints.contains("1883 (mqtt), 5672 (amqp) with --port"), "{hints}");
+    let with =
+        |port: &str, path: Option<&str>| Shape { port: Some(port.into()), path: path.map(Into::into), ..shape("5m") };
+    assert_eq!(generate(&workload, &with("amqp", None)).0["spec"]["loads"][0]["tcp"]["address"], "shop:5672");
+    let (run, _) = generate(&workload, &with("1883", Some("/a b")));
+    assert_eq!(
+        run["spec"]["loads"][0]["http"]["requests"],
+        json!([{"name": "request", "url": "http://shop:1883/a%20b"}])
     );
+    assert!(Soak::new(&workload, &with("80", None)).err().unwrap().to_string().starts_with("--port: "));
+}
+
+#[test]
+fn single_pod_must_answer_before_and_after_its_replacement() {
+    let (run, hints) = generate(&example("redis"), &shape("5m"));
+    let phases: Vec<&Value> = run["spec"]["phases"].as_array().unwrap().iter().map(|phase| &phase["name"]).collect();
+    assert_eq!(phases, ["serve", "replace", "recovered"]);
+    assert_eq!(run["spec"]["criteria"]["checks"][0]["outside"], json!({"phase": "replace"}));
+    assert!(hints.contains("only one replica") && !hints.contains("preStop"), "{hints}");
+}
+
+#[test]
+fn worker_is_judged_by_its_log_and_gets_no_warning_about_requests() {
+    let (run, hints) = generate(&example("no-queue"), &shape("5m"));
+    assert!(hints.contains("tests no work") && !hints.contains("requests"), "{hints}");
+    let patterns: Vec<String> = typed(run["spec"]["monitors"][3]["podLogs"]["patterns"].clone());
+    let patterns = regex::RegexSet::new(patterns).unwrap();
+    for error in [r#"{"level":"error"}"#, "level=error", r#"{"level":50}"#, "12:00 ERROR a", "E1231 1", "Error: a"] {
+        assert!(patterns.is_match(error), "{error}");
+    }
+    for other in [r#"{"level":"info","errors":0}"#, "level=info error=nil", "INFO 0 errors", r#"{"level":500}"#] {
+        assert!(!patterns.is_match(other), "{other}");
+    }
+}
+
+#[test]
+fn suggested_phases_are_valid_and_show_no_password() {
+    let mut workload = shop();
+    let env =
+        [("DATABASE_URL", "postgres://me:hunter2@db.example.com/a"), ("DB_NAME", "other"), ("SELF_URL", "http://web")];
+    let env = env.map(|(name, value)| json!({"name": name, "value": value}));
+    let container = json!({"name": "web", "env": env, "envFrom": [{"configMapRef": {"name": "config"}}]});
+    workload.pods.template.spec = typed(json!({"containers": [container]}));
+    let data = json!({"REDIS_HOST": "other", "KAFKA_BROKERS": "kafka.queues.svc:9092,b:1", "HOST": "0.0.0.0"});
+    workload.config_maps = vec![typed(json!({"metadata": {"name": "config"}, "data": data}))];
+    let text = Soak::new(&workload, &shape("5m")).unwrap().manifest;
+    assert!(!text.contains("hunter2") && text.contains("REDIS_HOST names other"), "{text}");
+    let manifests =
+        manifest::parse("soak.yaml", &text.replace("    # - name", "    - name").replace("    #  ", "     ")).unwrap();
+    let checked = validate::validate(&manifests, false).remove(0);
+    assert!(checked.problems.is_empty(), "{}", checked.lines());
+    let phases = manifests[0].value["spec"]["phases"].as_array().unwrap();
+    let faults: Vec<&Value> = phases[1..4].iter().map(|it| &it["steps"][0]["inject"]["template"]["network"]).collect();
+    let peers = [&faults[0]["peerHosts"][0], &faults[1]["peerService"]["namespace"], &faults[2]["peerService"]["name"]];
+    assert_eq!((peers, phases.len()), ([&json!("db.example.com"), &json!("queues"), &json!("other")], 6));
+}
+
+#[test]
+fn script_arrives_unchanged_with_files_that_it_uses() {
+    let directory = std::env::temp_dir().join(format!("soak-init-{}", std::process::id()));
+    std::fs::create_dir_all(&directory).unwrap();
+    let script = "  import {a} from './lib.js';\r\n\tget(`${__ENV.BASE_URL}/ü`); // '.env' \n\n";
+    let files =
+        [("main.js", script), ("lib.js", "open(\"users.csv\")"), ("users.csv", "no"), (".env", "a"), ("other.js", "")];
+    for (name, text) in files.into_iter().chain([("locustfile.py", "from tasks import a"), ("tasks.py", "")]) {
+        std::fs::write(directory.join(name), text).unwrap();
+    }
+    let k6 = Shape { k6: Some(directory.join("main.js")), ..shape("5m") };
+    let manifests = manifest::parse("soak.yaml", &Soak::new(&shop(), &k6).unwrap().manifest).unwrap();
+    assert_eq!(manifests[0].value["data"], files.into_iter().take(3).collect::<Value>());
+    assert_eq!(generate(&shop(), &k6).0["spec"]["loads"][0]["env"][0]["value"], "http://web:81");
+    let (run, hints) = generate(&shop(), &Shape { locust: Some(directory.join("locustfile.py")), ..shape("5m") });
+    assert!(run["spec"]["loads"][0]["locust"]["host"] == "http://web:81" && hints.contains("tasks.py"), "{hints}");
+    std::fs::remove_dir_all(directory).unwrap();
 }
 
 #[test]

@@ -1,115 +1,84 @@
-//! The request that the load of a generated soak sends, from the Service and the probes of a workload.
+//! The request that the load of a generated soak sends to a port.
 
-use k8s_openapi::{
-    api::core::v1::{HTTPGetAction, Probe, Service, ServicePort},
-    apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
-};
-use kube::ResourceExt;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde::Serialize;
+use serde_json::json;
 
-use super::Workload;
+use super::ports::{Port, Protocol};
 
 /// Characters that the path of a probe can have, but a URL can't.
 const UNSAFE_IN_URL: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
-/// Ports on which servers usually speak HTTP, and those for HTTPS.
-const HTTP_PORTS: [i32; 5] = [80, 3_000, 5_000, 8_000, 8_080];
-const HTTPS_PORTS: [i32; 2] = [443, 8_443];
+/// Highest limit of the latency, in seconds. A request ends after twice that time.
+const MAX_SECONDS: i32 = 5;
 
-/// Request to a Service.
+/// Requests to a Service.
 #[derive(Debug, Serialize)]
 pub(super) struct Traffic {
-    service: String,
-    url: String,
-    is_https: bool,
-    headers: Vec<(String, String)>,
-    /// Whether a probe shows that the path exists.
-    is_probed: bool,
+    pub address: String,
+    /// URL without a path, for scripts.
+    pub base_url: String,
+    pub request: Request,
+    has_tls: bool,
+    /// Whether a probe or the user has named the request. Otherwise, any answer of the application counts.
+    is_known: bool,
+    /// Whether clients find the pods through DNS, whose answers are cached.
+    pub is_headless: bool,
     /// Time after which the workload itself considers a response too late.
     timeout_seconds: i32,
 }
 
+#[derive(Debug, Serialize)]
+#[serde(tag = "protocol", rename_all = "lowercase")]
+pub(super) enum Request {
+    Http { url: String, is_http2: bool, headers: Vec<(String, String)> },
+    Grpc { body: Option<String> },
+    Tcp,
+}
+
 impl Traffic {
-    /// Returns the best request, or the reason why no request is possible. A port with a probe is preferred, and then a Service that is not headless.
-    pub(super) fn find(workload: &Workload) -> Result<Self, String> {
-        let services: Vec<&Service> = workload.services.iter().filter(|it| selects(it, workload)).collect();
-        let Some(first) = services.first() else { return Err("no Service selects the pods".into()) };
-        let mut found = Vec::new();
-        for service in &services {
-            let ports = service.spec.iter().flat_map(|spec| spec.ports.iter().flatten());
-            found.extend(
-                ports.filter_map(|port| Some((Self::for_port(workload, service, port)?, is_headless(service)))),
-            );
-        }
-        let best = found
-            .into_iter()
-            .min_by_key(|(it, is_headless)| (!it.is_probed, *is_headless, it.service != workload.name));
-        best.map(|(traffic, _)| traffic).ok_or_else(|| {
-            let name = first.name_any();
-            format!("no port of the Service {name} seems to speak HTTP; add a client as a background pod step, or set appProtocol: http")
-        })
-    }
-
-    fn for_port(workload: &Workload, service: &Service, port: &ServicePort) -> Option<Self> {
-        let target = port.target_port.as_ref().map_or(Some(port.port), |target| port_number(workload, target))?;
-        let (probe, request) = find_probe(workload, target).unzip();
-        let protocol = port.app_protocol.as_deref().or(port.name.as_deref()).unwrap_or_default();
-        let has_number = |known: &[i32]| known.contains(&port.port) || known.contains(&target);
-        let is_https = match request {
-            Some(request) => request.scheme.as_deref() == Some("HTTPS"),
-            None => protocol.starts_with("https") || has_number(&HTTPS_PORTS),
+    /// Returns the request of the port's probe. A `path` replaces it, and means that the port speaks HTTP.
+    pub(super) fn new(port: &Port<'_>, path: Option<&str>) -> Self {
+        let (address, protocol, probe) = (port.address(), port.protocol(), port.probe());
+        let (http, grpc) = (probe.and_then(|it| it.http_get.as_ref()), probe.and_then(|it| it.grpc.as_ref()));
+        let base_url = format!("{}://{address}", if protocol == Protocol::Https { "https" } else { "http" });
+        let request = match (protocol, path) {
+            (Protocol::Tcp, None) => Request::Tcp,
+            (Protocol::Grpc, None) => {
+                let service = grpc.and_then(|probe| probe.service.as_deref()).filter(|name| !name.is_empty());
+                Request::Grpc { body: service.map(|name| json!({"service": name}).to_string()) }
+            }
+            _ => {
+                let path = path.or(http.and_then(|probe| probe.path.as_deref())).unwrap_or_default();
+                let headers = http.into_iter().flat_map(|probe| probe.http_headers.iter().flatten());
+                Request::Http {
+                    url: format!("{base_url}/{}", utf8_percent_encode(path.trim_start_matches('/'), UNSAFE_IN_URL)),
+                    is_http2: protocol == Protocol::Http2,
+                    headers: headers.map(|header| (header.name.clone(), header.value.clone())).collect(),
+                }
+            }
         };
-        let is_http =
-            protocol.starts_with("http") || protocol == "web" || has_number(&HTTP_PORTS) && !protocol.contains("grpc");
-        if port.protocol.as_deref().is_some_and(|it| it != "TCP") || !(probe.is_some() || is_https || is_http) {
-            return None;
+        Self {
+            has_tls: protocol == Protocol::Https || matches!(request, Request::Grpc { .. }) && port.seems_encrypted(),
+            is_known: path.is_some() || http.is_some() || grpc.is_some(),
+            is_headless: port.is_headless(),
+            timeout_seconds: probe.and_then(|probe| probe.timeout_seconds).unwrap_or(1).clamp(1, MAX_SECONDS),
+            address,
+            base_url,
+            request,
         }
-        // The name of a headless Service leads to the pods themselves.
-        let number = if is_headless(service) { target } else { port.port };
-        let name = service.name_any();
-        let scheme = if is_https { "https" } else { "http" };
-        let path = request.and_then(|request| request.path.as_deref()).unwrap_or_default();
-        let headers = request.into_iter().flat_map(|request| request.http_headers.iter().flatten());
-        Some(Self {
-            url: format!(
-                "{scheme}://{name}:{number}/{}",
-                utf8_percent_encode(path.trim_start_matches('/'), UNSAFE_IN_URL)
-            ),
-            service: name,
-            is_https,
-            headers: headers.map(|header| (header.name.clone(), header.value.clone())).collect(),
-            is_probed: probe.is_some(),
-            timeout_seconds: probe.and_then(|probe| probe.timeout_seconds).unwrap_or(1),
-        })
     }
-}
 
-fn selects(service: &Service, workload: &Workload) -> bool {
-    let match_labels = service.spec.as_ref().and_then(|spec| spec.selector.clone()).filter(|it| !it.is_empty());
-    match_labels.is_some() && workload.is_selected_by(&LabelSelector { match_labels, match_expressions: None })
-}
-
-fn is_headless(service: &Service) -> bool {
-    service.spec.as_ref().is_some_and(|spec| spec.cluster_ip.as_deref() == Some("None"))
-}
-
-/// Returns an HTTP probe of a port with its request. Readiness probes come first.
-fn find_probe(workload: &Workload, port: i32) -> Option<(&Probe, &HTTPGetAction)> {
-    let containers = workload.containers().iter();
-    let readiness = containers.clone().flat_map(|it| &it.readiness_probe);
-    let liveness = containers.clone().flat_map(|it| &it.liveness_probe);
-    let startup = containers.flat_map(|it| &it.startup_probe);
-    let mut probes = readiness.chain(liveness).chain(startup).filter_map(|it| Some((it, it.http_get.as_ref()?)));
-    probes.find(|(_, request)| port_number(workload, &request.port) == Some(port))
-}
-
-/// Returns the number of a port of the pods that is given by its number or its name.
-fn port_number(workload: &Workload, port: &IntOrString) -> Option<i32> {
-    match port {
-        IntOrString::Int(number) => Some(*number),
-        IntOrString::String(name) => {
-            let mut declared = workload.containers().iter().flat_map(|container| container.ports.iter().flatten());
-            Some(declared.find(|it| it.name.as_ref() == Some(name))?.container_port)
+    /// Returns a sentence that lets the user check the choice.
+    pub(super) fn describe(&self) -> String {
+        let address = &self.address;
+        match &self.request {
+            Request::Http { url, .. } => format!("The load gets {url}. To change that, use --port and --path."),
+            Request::Grpc { .. } => {
+                format!("The load calls the gRPC health check of {address}. To change that, use --port.")
+            }
+            Request::Tcp => format!(
+                "The load only connects to {address}. If that port speaks HTTP, use --path; otherwise, add send and expect to the load."
+            ),
         }
     }
 }

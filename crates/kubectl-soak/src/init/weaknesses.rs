@@ -1,10 +1,13 @@
 //! Weaknesses that the manifest of a workload shows, each with the step that will prove it.
 
-use super::Workload;
+use super::{Design, ports::has_clients, workload::Kind};
 
 /// Returns one or two sentences for each weakness. Without a load, no step can show that requests fail.
-pub(super) fn find(workload: &Workload, has_load: bool) -> Vec<String> {
+pub(super) fn find(design: &Design<'_>) -> Vec<String> {
+    let (workload, has_load) = (design.workload, design.has_load());
     let (container, replicas) = (workload.container(), workload.replicas());
+    // The nodes determine the pods of a DaemonSet, and drains leave them alone.
+    let (serves, is_scaled) = (has_load || has_clients(workload), workload.kind != Kind::DaemonSet);
     let restart = if workload.can_restart() { "restart" } else { "kill" };
     let fails = |step: &str| {
         if has_load {
@@ -14,24 +17,31 @@ pub(super) fn find(workload: &Workload, has_load: bool) -> Vec<String> {
         }
     };
     let mut found = Vec::new();
-    let mut add =
-        |is_weak: bool, weakness: &str, proof: &str| found.extend(is_weak.then(|| format!("{weakness}. {proof}")));
+    let mut add = |is_weak: bool, weakness: &str, proof: &str| {
+        found.extend(is_weak.then(|| format!("Weakness: {weakness}. {proof}")));
+    };
     add(
-        replicas == 1,
+        is_scaled && replicas == 1,
         "There is only one replica, so each deleted pod is an outage",
         "The step kill measures how long it lasts.",
     );
     add(
-        container.is_none_or(|it| it.readiness_probe.is_none()),
+        serves && container.is_none_or(|it| it.readiness_probe.is_none()),
         "There is no readiness probe, so new pods get requests too early",
         &fails(restart),
     );
     add(
-        has_load && container.and_then(|it| it.lifecycle.as_ref()).is_none_or(|it| it.pre_stop.is_none()),
+        has_load
+            && design.outage().is_none()
+            && container.and_then(|it| it.lifecycle.as_ref()).is_none_or(|it| it.pre_stop.is_none()),
         "There is no preStop hook, so a pod can stop while the Service still sends it requests",
         &fails(restart),
     );
-    add(workload.updates_all_at_once(), "The update strategy stops all pods at the same time", &fails(restart));
+    add(
+        serves && replicas > 1 && workload.updates_all_at_once(),
+        "The update strategy stops all pods at the same time",
+        &fails(restart),
+    );
     add(
         !workload.can_restart(),
         "A change of the template replaces no pod, so the soak has no rolling restart",
@@ -43,6 +53,7 @@ pub(super) fn find(workload: &Workload, has_load: bool) -> Vec<String> {
         "The step serve shows whether the memory grows.",
     );
     match workload.budget() {
+        _ if !is_scaled => {}
         None => add(
             replicas > 1,
             "There is no disruption budget, so drains can stop all pods together",

@@ -1,12 +1,12 @@
 //! A workload with the Services and disruption budgets of its pods.
 
-use std::{fmt::Debug, str::FromStr};
+use std::{collections::BTreeSet, fmt::Debug, str::FromStr};
 
 use k8s_openapi::{
     NamespaceResourceScope,
     api::{
         apps::v1::{DaemonSet, Deployment, StatefulSet},
-        core::v1::{Container, PodSpec, PodTemplateSpec, ResourceRequirements, Service},
+        core::v1::{ConfigMap, Container, PodSpec, PodTemplateSpec, ResourceRequirements, Service},
         policy::v1::PodDisruptionBudget,
     },
     apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
@@ -14,6 +14,7 @@ use k8s_openapi::{
 use kube::{Resource, core::SelectorExt};
 use serde::de::DeserializeOwned;
 
+use super::{dependencies, inspection, ports::is_monitoring};
 use crate::{
     cluster::{self, Cluster, ClusterError},
     error::CliError,
@@ -149,6 +150,10 @@ pub struct Workload {
     pub(super) pods: Pods,
     pub(super) services: Vec<Service>,
     pub(super) budgets: Vec<PodDisruptionBudget>,
+    /// ConfigMaps in the environment of the main container.
+    pub(super) config_maps: Vec<ConfigMap>,
+    /// Reason why a `podLeaks` monitor can't inspect the pods.
+    pub(super) inspection_obstacle: Option<String>,
 }
 
 impl Workload {
@@ -166,7 +171,14 @@ impl Workload {
         };
         let services = cluster::list(&cluster.api(), "").await?;
         let budgets = cluster::list(&cluster.api(), "").await?;
-        Ok(Self { kind: *kind, name: name.clone(), namespace, pods, services, budgets })
+        let (kind, name, config_maps) = (*kind, name.clone(), Vec::new());
+        let workload = Self { kind, name, namespace, pods, services, budgets, config_maps, inspection_obstacle: None };
+        let mut config_maps = Vec::new();
+        for name in workload.container().into_iter().flat_map(dependencies::config_maps).collect::<BTreeSet<_>>() {
+            // They only add suggestions, so the user needs no permission for them.
+            config_maps.extend(cluster.api::<ConfigMap>().get(name).await);
+        }
+        Ok(Self { config_maps, inspection_obstacle: inspection::find_obstacle(cluster, &workload).await, ..workload })
     }
 
     /// Returns the spec of the pods.
@@ -178,11 +190,18 @@ impl Workload {
         self.pod().map_or(&[], |pod| &pod.containers)
     }
 
-    /// Returns the container of the application, which is the one that kubectl chooses.
+    /// Returns the container of the application: the default one of kubectl, the one with the name of the application, or the first one
+    /// that is not only for monitoring.
     pub(super) fn container(&self) -> Option<&Container> {
-        let annotations = self.pods.template.metadata.as_ref().and_then(|metadata| metadata.annotations.as_ref());
-        let default = annotations.and_then(|it| it.get("kubectl.kubernetes.io/default-container"));
-        self.containers().iter().find(|container| Some(&container.name) == default).or(self.containers().first())
+        let metadata = self.pods.template.metadata.as_ref();
+        let annotation = |key| metadata?.annotations.as_ref()?.get(key);
+        let label = |key| metadata?.labels.as_ref()?.get(key);
+        let default = annotation("kubectl.kubernetes.io/default-container");
+        let candidates =
+            [default, Some(&self.name), label("app.kubernetes.io/name"), label("app")].into_iter().flatten();
+        let named = candidates.filter_map(|name| self.containers().iter().find(|container| container.name == *name));
+        let others = self.containers().iter().filter(|container| !is_monitoring(self, &container.name));
+        named.chain(others).chain(self.containers()).next()
     }
 
     pub(super) fn replicas(&self) -> u64 {

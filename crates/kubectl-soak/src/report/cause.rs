@@ -8,7 +8,7 @@ use soak_analysis::load::cause;
 use soak_api::{
     Reason,
     checkpoint::{Cause, CheckResult, Evidence, Outcome, RunPhase, SectionKind},
-    records::{CycleRecord, LoadRecord, MatchedLine, MonitorRecord, WORKING_SET},
+    records::{CycleRecord, LoadRecord, MatchedLine, MonitorRecord, NO_WORK, WORKING_SET, only_watches},
     spec::criteria::Statistic,
     text,
 };
@@ -74,15 +74,26 @@ pub(super) fn first_sentence(report: &Report, run: &RunRecords) -> String {
     let verdict = &report.verdict;
     let is_explained = EXPLAINED.contains(&verdict.reason)
         && (verdict.reason != Reason::InfrastructureError || report.cycles.succeeded == 0);
-    match verdict.phase {
+    let explanation = match verdict.phase {
         RunPhase::Succeeded if report.cycles.completed > 0 => sentence(&describe_success(report)),
         RunPhase::Failed if is_explained => problems(report, run)
             .into_iter()
             .next()
             .map_or_else(|| sentence(&verdict.message), |problem| problem.sentence),
         RunPhase::Inconclusive if let Some(check) = only_open_leak(report) => sentence(&check.status.message),
-        _ => sentence(&verdict.message),
+        _ => return sentence(&verdict.message),
+    };
+    if report.loads.is_empty() && tests_no_work(run) {
+        return sentence(&format!("{}; {NO_WORK}", explanation.trim_end_matches('.')));
     }
+    explanation
+}
+
+fn tests_no_work(run: &RunRecords) -> bool {
+    let phases = run.cycles.first().into_iter().flat_map(|cycle| &cycle.phases);
+    let steps: Vec<&str> = phases.flat_map(|it| &it.steps).map(|it| it.kind.as_deref().unwrap_or_default()).collect();
+    let monitors: Vec<&str> = run.summary.iter().flat_map(|it| &it.monitors).map(|it| it.kind.as_str()).collect();
+    only_watches(&steps, &monitors)
 }
 
 /// Returns the check of a `podLeaks` monitor if it couldn't decide, while all cycles and other checks have succeeded.
@@ -159,17 +170,21 @@ fn describe_check(report: &Report, run: &RunRecords, CheckResult { status, evide
         match (evidence.statistic?, load_of(report, &evidence.metric)) {
             (Statistic::FailureRate, Some((load, ""))) => Some(describe_errors(load, value, max)),
             (Statistic::GrowthPerHour, None) => describe_leak(report, run, evidence, value, max),
-            _ => {
-                let (monitor, _) = monitor_of(run, &evidence.metric)?;
-                Some(format!(
-                    "{} ({})",
-                    describe_line(monitor.lines.first()?),
-                    counted(count_matches(monitor), "matching line")
-                ))
-            }
+            _ => describe_matches(run, evidence),
         }
     });
-    described.unwrap_or_else(|| format!("check {} failed: {}", status.name, status.message))
+    described.unwrap_or_else(|| {
+        // The first line of the run can be from another time than that of the check.
+        let line = exceeded(evidence).and_then(|_| describe_matches(run, evidence));
+        let line = line.map(|line| format!("{line}, and ")).unwrap_or_default();
+        format!("{line}check {} failed: {}", status.name, status.message)
+    })
+}
+
+/// Quotes the first line that the monitor of a check has found.
+fn describe_matches(run: &RunRecords, evidence: &Evidence) -> Option<String> {
+    let (monitor, _) = monitor_of(run, &evidence.metric)?;
+    Some(format!("{} ({})", describe_line(monitor.lines.first()?), counted(count_matches(monitor), "matching line")))
 }
 
 fn describe_errors(load: &LoadRecord, share: f64, max: f64) -> String {

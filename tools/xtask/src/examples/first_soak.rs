@@ -1,10 +1,11 @@
-//! `cargo xtask bench first-soak`: gives the output of `kubectl soak init` to `apply` and `wait`, for a healthy workload and three defective ones.
+//! `cargo xtask bench first-soak`: gives the output of `kubectl soak init` to `apply` and `wait`, for healthy and defective workloads.
 
 use std::{
     fs,
+    panic::resume_unwind,
     path::Path,
     process::{Command, Output},
-    thread,
+    thread::{self, ScopedJoinHandle},
     time::Instant,
 };
 
@@ -13,6 +14,7 @@ use serde_json::{Value, json};
 
 use crate::{
     cluster::Running,
+    examples::{leaks, web_service},
     images::{load_images, operator_image},
     kubectl::Kubectl,
     operator::Operator,
@@ -21,6 +23,8 @@ use crate::{
 
 /// Name of the benchmark.
 pub const NAME: &str = "first-soak";
+/// Number of workloads that run at the same time.
+const AT_ONCE: usize = 7;
 
 /// Workload in `examples/first-soak`, with the right result.
 struct Workload {
@@ -29,11 +33,22 @@ struct Workload {
     cause: &'static [&'static str],
 }
 
-const WORKLOADS: [Workload; 4] = [
+/// The order spreads the expensive workloads.
+const WORKLOADS: [Workload; 14] = [
     Workload { name: "healthy", cause: &[] },
-    Workload { name: "no-prestop", cause: &["requests failed", "during"] },
-    Workload { name: "leak", cause: &["Memory of pod shop-", "grows by", "reaches its limit"] },
+    Workload { name: "nats", cause: &[] },
+    Workload { name: "redis", cause: &[] },
+    Workload { name: "tomcat", cause: &[] },
+    Workload { name: "no-prestop", cause: &["requests failed", "during", "Connection"] },
+    Workload { name: "goroutines", cause: &["leaks", "goroutines", "main.auditTrail"] },
+    Workload { name: "no-queue", cause: &["logged", "Could not connect to Redis", "no work was tested"] },
+    Workload { name: "express", cause: &[] },
+    Workload { name: "etcd", cause: &[] },
+    Workload { name: "postgresql", cause: &[] },
+    Workload { name: "worker", cause: &[] },
+    Workload { name: "leak", cause: &["Pod shop-", "leaks", "of memory", "memory limit"] },
     Workload { name: "panic", cause: &["logged", "panic: assignment to entry in nil map"] },
+    Workload { name: "early-readiness", cause: &["requests failed", "during restart", "HTTP503"] },
 ];
 
 /// Result of the soak of one workload.
@@ -45,27 +60,31 @@ struct Trial {
     details: Value,
 }
 
-/// Soaks all workloads at the same time, and returns the figures. The manifests and reports remain in the target directory.
-pub fn run(cluster: &Running) -> Result<Value> {
+/// Soaks the workloads, or only those in a list with commas, and returns the figures. The manifests and reports remain in the target directory.
+pub fn run(cluster: &Running, only: Option<&str>) -> Result<Value> {
+    let is_selected = |it: &&Workload| only.is_none_or(|names| names.split(',').any(|name| name == it.name));
+    let workloads: Vec<&Workload> = WORKLOADS.iter().filter(is_selected).collect();
+    ensure!(!workloads.is_empty(), "--manifest must be the name of a file in examples/first-soak, without .yaml");
     let kubectl = Kubectl::new(&cluster.kubectl, &cluster.kubeconfig);
     let (plugin, directory) = (workspace::binary("kubectl-soak")?, workspace::target().join("bench-first-soak"));
-    cluster.load_image(&load_images::nginx()?)?;
-    cluster.load_image(&operator_image::for_tests()?)?;
+    for build in [load_images::nginx, operator_image::for_tests, web_service::postgres_image] {
+        cluster.load_image(&build()?)?;
+    }
+    leaks::images::load_all(cluster)?;
     let operator = Operator::start(&kubectl, &directory.join("operator.log"), &[operator_image::option()])?;
-    let trials: Result<Vec<Trial>> = thread::scope(|scope| {
-        let threads = WORKLOADS.each_ref().map(|workload| {
-            let (kubectl, plugin, directory) = (&kubectl, &plugin, directory.join(workload.name));
-            scope.spawn(move || soak(workload, kubectl, plugin, &directory))
-        });
-        threads
-            .into_iter()
-            .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-            .collect()
-    });
+    let soak_all = |some: &[&Workload]| {
+        thread::scope(|scope| {
+            let threads: Vec<_> =
+                some.iter().map(|it| scope.spawn(|| soak(it, &kubectl, &plugin, &directory))).collect();
+            let join = |thread: ScopedJoinHandle<'_, _>| thread.join().unwrap_or_else(|panic| resume_unwind(panic));
+            threads.into_iter().map(join).collect::<Vec<_>>()
+        })
+    };
+    let trials: Result<Vec<Trial>> = workloads.chunks(AT_ONCE).flat_map(soak_all).collect();
     operator.stop()?;
     let trials = trials?;
     let count = |has: fn(&Trial) -> bool| trials.iter().filter(|trial| has(trial)).count();
-    let missed = WORKLOADS
+    let missed = workloads
         .iter()
         .zip(&trials)
         .filter(|(it, trial)| !trial.is_correct || !it.cause.is_empty() && !trial.names_cause);
@@ -83,13 +102,15 @@ pub fn run(cluster: &Running) -> Result<Value> {
 }
 
 fn soak(workload: &Workload, kubectl: &Kubectl, plugin: &Path, directory: &Path) -> Result<Trial> {
-    let namespace = format!("first-soak-{}", workload.name);
+    let (namespace, directory) = (format!("first-soak-{}", workload.name), &directory.join(workload.name));
     let delete = |wait| kubectl.run(&["delete", "namespace", &namespace, "--ignore-not-found", wait]);
     delete("--wait=true")?;
     kubectl.run(&["create", "namespace", &namespace])?;
     let inside = kubectl.with_namespace(&namespace);
     inside.apply(&workspace::read(&format!("examples/first-soak/{}.yaml", workload.name))?)?;
-    inside.run(&["rollout", "status", "deployment/shop", "--timeout=3m"])?;
+    let all = inside.run(&["get", "deployments,statefulsets", "--output=name"])?;
+    all.lines().try_for_each(|object| inside.run(&["rollout", "status", object, "--timeout=3m"]).map(drop))?;
+    let object = all.lines().find(|it| it.ends_with("/shop")).context("the file has no workload with the name shop")?;
     let soak = |arguments: &[&str]| -> Result<Output> {
         let mut command = Command::new(plugin);
         command.args(arguments).args(["--namespace", &namespace]).arg("--kubeconfig").arg(kubectl.kubeconfig());
@@ -97,7 +118,7 @@ fn soak(workload: &Workload, kubectl: &Kubectl, plugin: &Path, directory: &Path)
     };
 
     let start = Instant::now();
-    let generated = soak(&["init", "deployment/shop"])?;
+    let generated = soak(&["init", object])?;
     let hints = String::from_utf8_lossy(&generated.stderr);
     ensure!(generated.status.success(), "kubectl soak init: {hints}");
     let label =

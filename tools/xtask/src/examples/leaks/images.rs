@@ -8,6 +8,7 @@ use std::{
 use anyhow::{Context, Result};
 
 use crate::{
+    cluster::Running,
     images::{
         image::{self, ImageSpec},
         servers::{self, USER},
@@ -39,6 +40,11 @@ fn with_shell(name: &str) -> ImageSpec {
     ImageSpec::new(&format!("localhost/leaks-{name}:1")).file(Path::new("/bin/busybox"), "bin/sh", 0o755)
 }
 
+/// Builds all images of this module, and loads them into a cluster.
+pub fn load_all(cluster: &Running) -> Result<()> {
+    [go, servers, java, node].into_iter().try_for_each(|build| cluster.load_image(&build()?))
+}
+
 /// Builds the image `localhost/leaks-go:1`, which has no shell.
 pub fn go() -> Result<PathBuf> {
     let program = output("go")?.join("server");
@@ -47,7 +53,7 @@ pub fn go() -> Result<PathBuf> {
     image::build(&servers::server("localhost/leaks-go:1", &program))
 }
 
-/// Builds the image `localhost/leaks-servers:1` with nginx, Redis, etcd, Prometheus and some clients. Its user is root.
+/// Builds the image `localhost/leaks-servers:1` with nginx, Redis, NATS, etcd, Prometheus and some clients. Its user is root.
 pub fn servers() -> Result<PathBuf> {
     tools::install(&[
         ("/usr/bin/redis-cli", "redis-tools"),
@@ -67,6 +73,8 @@ pub fn servers() -> Result<PathBuf> {
     for (name, program) in [
         ("nginx", tools::nginx()?),
         ("prometheus", tools::prometheus()?),
+        ("nats-server", tools::debian_server("nats-server", "usr/sbin/nats-server")?),
+        ("redis_exporter", tools::debian_server("prometheus-redis-exporter", "usr/bin/prometheus-redis-exporter")?),
         ("redis-server", "/usr/bin/redis-check-rdb".into()),
         ("redis-cli", "/usr/bin/redis-cli".into()),
         ("redis-benchmark", "/usr/bin/redis-benchmark".into()),

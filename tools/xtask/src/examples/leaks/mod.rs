@@ -38,7 +38,17 @@ struct Workload {
     #[serde(default)]
     names: Vec<String>,
     #[serde(skip)]
-    lacks_monitor: bool,
+    inspection: Inspection,
+}
+
+/// Monitors of a run.
+#[derive(Clone, Copy, Default)]
+enum Inspection {
+    #[default]
+    Usual,
+    None,
+    /// One inspector takes the usual samples. Another keeps the heap profiler on, and collects once a minute, which is too rare for the P99.
+    RareCollections,
 }
 
 /// Cluster and tools for the runs.
@@ -62,16 +72,10 @@ pub fn run(cluster: &Running, only: Option<&str>) -> Result<Value> {
         plugin: workspace::binary("kubectl-soak")?,
         directory: workspace::target().join("bench-leaks"),
     };
-    for build in [
-        operator_image::for_tests,
-        images::go,
-        images::servers,
-        images::java,
-        images::node,
-        web_service::postgres_image,
-    ] {
+    for build in [operator_image::for_tests, web_service::postgres_image] {
         cluster.load_image(&build()?)?;
     }
+    images::load_all(cluster)?;
     let operator = Operator::start(&bench.kubectl, &bench.directory.join("operator.log"), &[operator_image::option()])?;
     let mut cost = Cost::default();
     let reports =
@@ -141,11 +145,11 @@ impl Bench {
         })
     }
 
-    /// Returns the P99 of two equal workloads that run at the same time, without and with an inspector. It includes the collections.
+    /// Returns the P99 of two equal workloads that run at the same time, without and with an inspector.
     fn compare_latency(&self, workload: &Workload) -> Result<[f64; 2]> {
-        let twin = |name: &str, lacks_monitor| Workload { name: name.into(), lacks_monitor, ..workload.clone() };
-        let reports =
-            self.soak_all(&[twin("without-inspector", true), twin("with-inspector", false)], &mut Cost::default())?;
+        let twin = |name: &str, inspection| Workload { name: name.into(), inspection, ..workload.clone() };
+        let twins = [twin("without-inspector", Inspection::None), twin("with-inspector", Inspection::RareCollections)];
+        let reports = self.soak_all(&twins, &mut Cost::default())?;
         let p99 = |report: &Value| {
             report["loads"][0]["results"]["total"]["p99Seconds"].as_f64().context("the report has no P99")
         };
@@ -222,9 +226,15 @@ impl Workload {
             spec["loads"] =
                 json!([{"name": "shop", "rate": 200, "resources": resources, "http": {"requests": [request]}}]);
         }
-        if !self.lacks_monitor {
-            spec["monitors"] = json!([{"name": "shop", "podLeaks": {"selector": {"matchLabels": {"app": "shop"}}}}]);
-        }
+        let selector = json!({"matchLabels": {"app": "shop"}});
+        spec["monitors"] = match self.inspection {
+            Inspection::Usual => json!([{"name": "shop", "podLeaks": {"selector": selector}}]),
+            Inspection::None => json!([]),
+            Inspection::RareCollections => json!([
+                {"name": "shop", "podLeaks": {"selector": selector, "forceCollections": false}},
+                {"name": "heap", "interval": "30s", "podLeaks": {"selector": selector}},
+            ]),
+        };
         spec["phases"] = json!([{"name": "serve", "steps": steps}]);
         json!({"apiVersion": "soak.dev/v1alpha1", "kind": "SoakRun", "metadata": {"name": "shop", "namespace": namespace}, "spec": spec})
     }

@@ -1,0 +1,252 @@
+//! The port that the clients of a workload use: one of the main container, behind a Service that respects readiness.
+
+use k8s_openapi::{
+    api::core::v1::{Container, ContainerPort, Probe, Service, ServicePort},
+    apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
+};
+use kube::ResourceExt;
+
+use super::Workload;
+
+/// Words in the names of ports and Services for monitoring.
+const MONITORING: [&str; 17] = [
+    "admin",
+    "debug",
+    "exporter",
+    "health",
+    "healthz",
+    "jmx",
+    "management",
+    "metric",
+    "metrics",
+    "mgmt",
+    "monitor",
+    "monitoring",
+    "pprof",
+    "prom",
+    "prometheus",
+    "stats",
+    "telemetry",
+];
+/// Words in the names of ports between the pods of a workload.
+const PEERS: [&str; 15] = [
+    "bus",
+    "cluster",
+    "controller",
+    "dist",
+    "election",
+    "epmd",
+    "follower",
+    "gossip",
+    "interbroker",
+    "memberlist",
+    "peer",
+    "peers",
+    "raft",
+    "replication",
+    "transport",
+];
+/// Ports on which servers usually speak HTTP, and those for HTTPS.
+const HTTP_PORTS: [i32; 5] = [80, 3_000, 5_000, 8_000, 8_080];
+const HTTPS_PORTS: [i32; 2] = [443, 8_443];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Protocol {
+    Http,
+    /// HTTP/2 without TLS.
+    Http2,
+    Https,
+    Grpc,
+    Tcp,
+}
+
+/// TCP port of a Service that selects the pods.
+#[derive(Clone, Copy)]
+pub(super) struct Port<'a> {
+    workload: &'a Workload,
+    service: &'a Service,
+    spec: &'a ServicePort,
+    /// Number of the port in the pods.
+    target: i32,
+}
+
+/// Returns the port that `--port` names or that clients use, or the reason why the soak can have no load.
+pub(super) fn choose<'a>(workload: &'a Workload, requested: Option<&str>) -> Result<Port<'a>, String> {
+    let all = find_all(workload);
+    if all.is_empty() {
+        return Err("no Service selects the pods".into());
+    }
+    let is_candidate = |port: &Port<'_>| requested.map_or_else(|| port.is_for_clients(), |name| port.has_name(name));
+    let mut candidates: Vec<Port<'a>> = all.iter().copied().filter(is_candidate).collect();
+    candidates.sort_by_key(|port| (port.rank(), port.service.name_any() != workload.name));
+    let Some(best) = candidates.first().copied() else {
+        return Err(match requested {
+            Some(name) => format!("no Service has the port {name}; the ports are {}", list(&all)),
+            None => format!("no port seems to be for clients; choose one of {} with --port", list(&all)),
+        });
+    };
+    candidates.retain(|port| port.rank() == best.rank());
+    if requested.is_none() && candidates.iter().any(|port| port.target != best.target) {
+        return Err(format!("several ports can be for clients; choose one of {} with --port", list(&candidates)));
+    }
+    Ok(best)
+}
+
+/// Returns whether clients can reach the workload through a Service.
+pub(super) fn has_clients(workload: &Workload) -> bool {
+    find_all(workload).iter().any(Port::is_for_clients)
+}
+
+fn find_all(workload: &Workload) -> Vec<Port<'_>> {
+    let mut all = Vec::new();
+    for service in workload.services.iter().filter(|service| selects(service, workload)) {
+        let ports = service.spec.iter().flat_map(|spec| spec.ports.iter().flatten());
+        for spec in ports.filter(|port| port.protocol.as_deref().is_none_or(|it| it == "TCP")) {
+            let target = spec.target_port.as_ref().map_or(Some(spec.port), |target| find_number(workload, target));
+            all.extend(target.map(|target| Port { workload, service, spec, target }));
+        }
+    }
+    all
+}
+
+fn list(ports: &[Port<'_>]) -> String {
+    let mut names: Vec<String> = ports.iter().map(Port::describe).collect();
+    names.sort();
+    names.dedup();
+    names.join(", ")
+}
+
+impl<'a> Port<'a> {
+    /// Returns the host and the port for a client. The name of a headless Service leads to the pods themselves.
+    pub(super) fn address(&self) -> String {
+        format!("{}:{}", self.service.name_any(), if self.is_headless() { self.target } else { self.spec.port })
+    }
+
+    pub(super) fn is_headless(&self) -> bool {
+        self.service.spec.as_ref().is_some_and(|spec| spec.cluster_ip.as_deref() == Some("None"))
+    }
+
+    /// Returns a probe of the port. Those that show its protocol come first, and then readiness probes.
+    pub(super) fn probe(&self) -> Option<&'a Probe> {
+        let containers = self.workload.containers().iter();
+        let probes = containers.flat_map(|it| [&it.readiness_probe, &it.liveness_probe, &it.startup_probe]).flatten();
+        let is_own = |probe: &&Probe| {
+            let port = probe.http_get.as_ref().map(|it| &it.port).or(probe.tcp_socket.as_ref().map(|it| &it.port));
+            let number = port.and_then(|port| find_number(self.workload, port));
+            number.or(probe.grpc.as_ref().map(|it| it.port)) == Some(self.target)
+        };
+        probes.filter(is_own).min_by_key(|probe| probe.tcp_socket.is_some())
+    }
+
+    /// Returns the protocol from a probe, `appProtocol`, the name or the number, in this order.
+    pub(super) fn protocol(&self) -> Protocol {
+        match self.probe() {
+            Some(Probe { http_get: Some(request), .. }) if request.scheme.as_deref() == Some("HTTPS") => {
+                Protocol::Https
+            }
+            Some(Probe { http_get: Some(_), .. }) => Protocol::Http,
+            Some(Probe { grpc: Some(_), .. }) => Protocol::Grpc,
+            _ => match &self.spec.app_protocol {
+                Some(name) => find_protocol(name).unwrap_or(Protocol::Tcp),
+                None => self.names().find_map(find_protocol).unwrap_or_else(|| self.guess_protocol()),
+            },
+        }
+    }
+
+    fn guess_protocol(&self) -> Protocol {
+        let has_number = |known: &[i32]| known.contains(&self.spec.port) || known.contains(&self.target);
+        match (has_number(&HTTPS_PORTS), has_number(&HTTP_PORTS)) {
+            (true, _) => Protocol::Https,
+            (_, true) => Protocol::Http,
+            _ => Protocol::Tcp,
+        }
+    }
+
+    /// Returns whether the name or the number of a port for gRPC says that it has TLS. Probes of gRPC have no TLS.
+    pub(super) fn seems_encrypted(&self) -> bool {
+        let mut words = self.names().chain(self.spec.app_protocol.as_deref()).flat_map(words);
+        self.probe().is_none_or(|probe| probe.grpc.is_none())
+            && (words.any(|word| ["tls", "grpcs"].contains(&&*word)) || HTTPS_PORTS.contains(&self.target))
+    }
+
+    fn declaration(&self) -> Option<(&'a Container, &'a ContainerPort)> {
+        declared(self.workload).find(|(_, port)| port.container_port == self.target)
+    }
+
+    /// Returns the names of the port in the Service and in its container.
+    fn names(&self) -> impl Iterator<Item = &'a str> {
+        [self.spec.name.as_deref(), self.declaration().and_then(|(_, port)| port.name.as_deref())].into_iter().flatten()
+    }
+
+    fn has_name(&self, name: &str) -> bool {
+        self.names().any(|it| it == name) || name.parse().is_ok_and(|it| [self.spec.port, self.target].contains(&it))
+    }
+
+    fn describe(&self) -> String {
+        self.names().next().map_or_else(|| self.spec.port.to_string(), |name| format!("{} ({name})", self.spec.port))
+    }
+
+    fn respects_readiness(&self) -> bool {
+        self.service.spec.as_ref().is_none_or(|spec| spec.publish_not_ready_addresses != Some(true))
+    }
+
+    fn is_for_clients(&self) -> bool {
+        let main = self.workload.container().map(|container| &container.name);
+        let service = self.service.name_any();
+        self.respects_readiness()
+            && self.declaration().is_none_or(|(container, _)| Some(&container.name) == main)
+            && !self.names().chain([&*service]).any(|name| is_monitoring(self.workload, name))
+            && !self.names().flat_map(words).any(|word| PEERS.contains(&&*word))
+    }
+
+    /// Returns the order of preference, in which the best port has the smallest value.
+    fn rank(&self) -> impl Ord + use<> {
+        let protocol = self.protocol();
+        let (is_unknown, is_encrypted) = (protocol == Protocol::Tcp, protocol == Protocol::Https);
+        (!self.respects_readiness(), self.is_headless(), self.probe().is_none(), is_unknown, is_encrypted)
+    }
+}
+
+/// Returns whether a name says that something is for monitoring. Monitoring can also be the job of the workload itself.
+pub(super) fn is_monitoring(workload: &Workload, name: &str) -> bool {
+    words(name).any(|word| MONITORING.contains(&&*word) && words(&workload.name).all(|own| own != word))
+}
+
+fn words(name: &str) -> impl Iterator<Item = String> {
+    name.split(|c: char| !c.is_ascii_alphanumeric()).map(str::to_ascii_lowercase)
+}
+
+fn find_protocol(name: &str) -> Option<Protocol> {
+    let has = |known: &[&str]| words(name).any(|word| known.contains(&&*word));
+    let protocols = [
+        (has(&["grpc", "grpcs"]) && !has(&["web"]), Protocol::Grpc),
+        (has(&["https", "wss"]), Protocol::Https),
+        (has(&["h2c"]), Protocol::Http2),
+        (has(&["http", "http2", "web", "ws"]), Protocol::Http),
+        (has(&["tcp"]), Protocol::Tcp),
+    ];
+    protocols.into_iter().find(|(applies, _)| *applies).map(|(_, protocol)| protocol)
+}
+
+/// Returns whether a Service selects the pods of the workload.
+pub(super) fn selects(service: &Service, workload: &Workload) -> bool {
+    let match_labels = service.spec.as_ref().and_then(|spec| spec.selector.clone()).filter(|it| !it.is_empty());
+    match_labels.is_some() && workload.is_selected_by(&LabelSelector { match_labels, match_expressions: None })
+}
+
+/// Returns the ports of all containers. Sidecars can also be among the init containers.
+fn declared(workload: &Workload) -> impl Iterator<Item = (&Container, &ContainerPort)> {
+    let sidecars = workload.pod().into_iter().flat_map(|pod| pod.init_containers.iter().flatten());
+    let containers = workload.containers().iter().chain(sidecars);
+    containers.flat_map(|container| container.ports.iter().flatten().map(move |port| (container, port)))
+}
+
+/// Returns the number of a port of the pods that is given by its number or its name.
+fn find_number(workload: &Workload, port: &IntOrString) -> Option<i32> {
+    match port {
+        IntOrString::Int(number) => Some(*number),
+        IntOrString::String(name) => {
+            declared(workload).find(|(_, it)| it.name.as_ref() == Some(name)).map(|(_, it)| it.container_port)
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! YAML of a generated soak.
+
+use minijinja::{Environment, context, syntax::SyntaxConfig, value::Serde};
+use serde_json::{Value, json};
+
+use super::{Design, dependencies, traffic::Request};
+use crate::access::scalar;
+use soak_api::{Duration, format, spec::load::MAX_CONNECTION_RATE};
+use soak_plan::permissions::referenced_secrets;
+
+/// Estimated duration of the restart and the killed pod, in seconds.
+const DISRUPTION_SECONDS: u64 = 45;
+/// Number of requests per second that one worker sends over connections that it keeps.
+const RATE_PER_WORKER: u32 = 2_000;
+/// Lowest rate at which a minute has enough requests for the 99th percentile.
+const MIN_RATE_FOR_P99: u32 = 5;
+const MEBIBYTE: f64 = 1_048_576.0;
+
+/// Returns the run or the schedule.
+pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> {
+    let Design { workload, shape, name, rate, traffic, script } = design;
+    let serve = shape.duration.as_std().as_secs() - DISRUPTION_SECONDS;
+    // Without an inspector, a pod may grow by a twentieth of its limit. Less is often a warm-up.
+    let growth = workload.memory_limit().map_or(8.0 * MEBIBYTE, |limit| (limit / 20.0).max(4.0 * MEBIBYTE));
+    let per_hour = (growth / Duration::from_secs(serve).as_std().as_secs_f64() * 3_600.0 / MEBIBYTE).ceil();
+    let is_tcp = traffic.as_ref().is_ok_and(|traffic| matches!(traffic.request, Request::Tcp));
+    let mut environment = Environment::new();
+    environment
+        .set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true).build()?);
+    environment.add_filter("text", |text: &str| scalar(&text.replace("${", "$${")));
+    environment.add_template("load", include_str!("load.yaml.j2"))?;
+    environment.add_template("run", include_str!("run.yaml.j2"))?;
+    environment.add_template("soak", include_str!("soak.yaml.j2"))?;
+    let values = context! {
+        name,
+        namespace => &workload.namespace,
+        schedule => shape.schedule.clone(),
+        duration => shape.duration.to_string(),
+        has_load => design.has_load(),
+        rate => *rate,
+        connection_lifetime => if *rate <= MAX_CONNECTION_RATE / 2 { "1ms" } else { "1s" },
+        workers => rate.div_ceil(if is_tcp { MAX_CONNECTION_RATE } else { RATE_PER_WORKER }),
+        percentile => if *rate >= MIN_RATE_FOR_P99 { "P99" } else { "P90" },
+        traffic => minijinja::Value::from(Serde(traffic.as_ref().ok())),
+        script => minijinja::Value::from(Serde(script)),
+        dependencies => minijinja::Value::from(Serde(dependencies::find(workload))),
+        outage => design.outage(),
+        object => format!("{{apiVersion: apps/v1, kind: {}, name: {}}}", workload.kind, scalar(&workload.name)),
+        selector => flow(&json!(workload.pods.selector)),
+        container => workload.container().map(|it| it.name.as_str()),
+        secrets => referenced_secrets(&json!(workload.pod())).into_iter().take(32).collect::<Vec<_>>(),
+        restarts => workload.can_restart(),
+        killed => workload.killed_pods(),
+        serve => Duration::from_secs(serve).to_string(),
+        // Errors must occur in about one second of each minute, and in more than five seconds.
+        error_percent => 500_u64.div_ceil(serve).max(2),
+        inspects => workload.inspection_obstacle.is_none(),
+        interval => Duration::from_secs((serve / 24).clamp(5, 60)).to_string(),
+        has_growth_check => design.has_growth_check(),
+        has_log_monitor => design.has_log_monitor(),
+        growth => format::bytes(growth),
+        per_hour => format!("{per_hour}Mi"),
+    };
+    let run = environment.get_template("run")?.render(&values)?;
+    environment.get_template("soak")?.render(context! { run => run.trim_end(), ..values })
+}
+
+/// Returns the ConfigMap with the files of the script as a YAML document, or nothing.
+pub(super) fn files(
+    Design { workload, name, script, .. }: &Design<'_>,
+) -> Result<String, serde_saphyr::SerializeError> {
+    let Some(script) = script else { return Ok(String::new()) };
+    let metadata = json!({"name": format!("soak-{name}"), "namespace": workload.namespace});
+    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": script.files});
+    Ok(serde_saphyr::to_string(&object)? + "---\n")
+}
+
+/// Returns a selector as YAML on one line.
+fn flow(value: &Value) -> String {
+    let join = |parts: Vec<String>| parts.join(", ");
+    match value {
+        Value::Object(fields) => {
+            format!("{{{}}}", join(fields.iter().map(|(key, it)| format!("{}: {}", scalar(key), flow(it))).collect()))
+        }
+        Value::Array(items) => format!("[{}]", join(items.iter().map(flow).collect())),
+        Value::String(text) => scalar(text),
+        other => other.to_string(),
+    }
+}
