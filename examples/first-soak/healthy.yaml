@@ -14,7 +14,7 @@ spec:
           ports: [{name: http, containerPort: 8080}]
           readinessProbe: {httpGet: {path: /, port: http}, periodSeconds: 2}
           lifecycle: {preStop: {sleep: {seconds: 5}}}
-          resources: {limits: {memory: 128Mi}}
+          resources: {requests: {cpu: 50m}, limits: {memory: 128Mi}}
           volumeMounts: [{name: tmp, mountPath: /tmp}]
       volumes: [{name: tmp, emptyDir: {}}]
 ---

@@ -13,7 +13,7 @@ spec:
           image: localhost/nginx:1
           ports: [{name: http, containerPort: 8080}]
           readinessProbe: {httpGet: {path: /, port: http}, periodSeconds: 2}
-          resources: {limits: {memory: 128Mi}}
+          resources: {requests: {cpu: 50m}, limits: {memory: 128Mi}}
           volumeMounts: [{name: tmp, mountPath: /tmp}]
       volumes: [{name: tmp, emptyDir: {}}]
 ---

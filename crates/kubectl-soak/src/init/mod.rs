@@ -27,6 +27,8 @@ pub use workload::{Workload, WorkloadRef};
 const MIN_DURATION: Duration = Duration::from_secs(120);
 /// Default rate for each replica. In the default duration, a pod that keeps 1 KB of each request then has a leak.
 const RATE_PER_REPLICA: u32 = 50;
+/// The same for connections without requests. Real clients of databases and queues keep their connections.
+const CONNECTIONS_PER_REPLICA: u32 = 5;
 /// Number of replicas beyond which the default rate doesn't grow.
 const MAX_LOADED_REPLICAS: u64 = 4;
 /// Number of replicas above which a `podUsage` monitor can't cover all pods during a restart.
@@ -81,14 +83,15 @@ impl<'a> Design<'a> {
         if workload.replicas() == 0 {
             return Err(format!("{} {} has no pods; scale it up first", workload.kind, workload.name));
         }
-        let loaded = u32::try_from(workload.replicas().min(MAX_LOADED_REPLICAS)).unwrap_or(1);
-        let rate = shape.rate.unwrap_or(RATE_PER_REPLICA * loaded);
         let traffic = match ports::choose(workload, shape.port.as_deref()) {
             Err(problem) if shape.port.is_some() => return Err(format!("--port: {problem}")),
             Err(problem) if shape.path.is_some() => return Err(format!("--path: {problem}")),
-            _ if rate == 0 => Err("--rate is 0".into()),
+            _ if shape.rate == Some(0) => Err("--rate is 0".into()),
             port => port.map(|port| Traffic::new(&port, shape.path.as_deref())),
         };
+        let loaded = u32::try_from(workload.replicas().min(MAX_LOADED_REPLICAS)).unwrap_or(1);
+        let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
+        let rate = shape.rate.unwrap_or(loaded * if is_tcp { CONNECTIONS_PER_REPLICA } else { RATE_PER_REPLICA });
         let name = soak_api::text::head(&workload.name, MAX_NAME).replace('.', "-").trim_end_matches('-').to_owned();
         Ok(Self { workload, shape, name, rate, traffic, script: shape.read_script()? })
     }

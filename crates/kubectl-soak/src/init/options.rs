@@ -14,7 +14,7 @@ pub struct Shape {
     /// Cron schedule in UTC, such as "0 2 * * *". With it, the soak is a `SoakSchedule`.
     #[arg(long, value_name = "CRON")]
     pub schedule: Option<String>,
-    /// Number of requests per second. With 0, the soak sends no load. Defaults to 50 for each replica, and at most 200.
+    /// Number of requests per second. With 0, the soak sends no load. Defaults to 50 for each of up to four replicas, and to 5 for plain TCP.
     #[arg(long, value_parser = clap::value_parser!(u32).range(..=i64::from(MAX_RATE)), conflicts_with = "script")]
     pub rate: Option<u32>,
     /// Name or number of the port that gets the load. Defaults to the one for clients.

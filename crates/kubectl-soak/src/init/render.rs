@@ -3,7 +3,7 @@
 use minijinja::{Environment, context, syntax::SyntaxConfig, value::Serde};
 use serde_json::{Value, json};
 
-use super::{Design, dependencies, traffic::Request};
+use super::{Design, dependencies, traffic::Traffic};
 use crate::access::scalar;
 use soak_api::{Duration, format, spec::load::MAX_CONNECTION_RATE};
 use soak_plan::permissions::referenced_secrets;
@@ -23,7 +23,7 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
     // Without an inspector, a pod may grow by a twentieth of its limit. Less is often a warm-up.
     let growth = workload.memory_limit().map_or(8.0 * MEBIBYTE, |limit| (limit / 20.0).max(4.0 * MEBIBYTE));
     let per_hour = (growth / Duration::from_secs(serve).as_std().as_secs_f64() * 3_600.0 / MEBIBYTE).ceil();
-    let is_tcp = traffic.as_ref().is_ok_and(|traffic| matches!(traffic.request, Request::Tcp));
+    let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
     let mut environment = Environment::new();
     environment
         .set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true).build()?);

@@ -68,6 +68,10 @@ impl Traffic {
         }
     }
 
+    pub(super) const fn is_tcp(&self) -> bool {
+        matches!(self.request, Request::Tcp)
+    }
+
     /// Returns a sentence that lets the user check the choice.
     pub(super) fn describe(&self) -> String {
         let address = &self.address;

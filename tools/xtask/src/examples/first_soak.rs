@@ -5,8 +5,8 @@ use std::{
     panic::resume_unwind,
     path::Path,
     process::{Command, Output},
-    thread::{self, ScopedJoinHandle},
-    time::Instant,
+    thread,
+    time::{Duration, Instant},
 };
 
 use anyhow::{Context, Result, ensure};
@@ -23,8 +23,8 @@ use crate::{
 
 /// Name of the benchmark.
 pub const NAME: &str = "first-soak";
-/// Number of workloads that run at the same time.
-const AT_ONCE: usize = 7;
+/// Time between the starts of two workloads. If several restarted together, the Services of a small machine would lag behind their pods.
+const STAGGER: Duration = Duration::from_secs(45);
 
 /// Workload in `examples/first-soak`, with the right result.
 struct Workload {
@@ -35,17 +35,17 @@ struct Workload {
 
 /// The order spreads the expensive workloads.
 const WORKLOADS: [Workload; 14] = [
+    Workload { name: "tomcat", cause: &[] },
+    Workload { name: "worker", cause: &[] },
     Workload { name: "healthy", cause: &[] },
     Workload { name: "nats", cause: &[] },
     Workload { name: "redis", cause: &[] },
-    Workload { name: "tomcat", cause: &[] },
-    Workload { name: "no-prestop", cause: &["requests failed", "during", "Connection"] },
     Workload { name: "goroutines", cause: &["leaks", "goroutines", "main.auditTrail"] },
     Workload { name: "no-queue", cause: &["logged", "Could not connect to Redis", "no work was tested"] },
     Workload { name: "express", cause: &[] },
-    Workload { name: "etcd", cause: &[] },
     Workload { name: "postgresql", cause: &[] },
-    Workload { name: "worker", cause: &[] },
+    Workload { name: "no-prestop", cause: &["requests failed", "during", "Connection"] },
+    Workload { name: "etcd", cause: &[] },
     Workload { name: "leak", cause: &["Pod shop-", "leaks", "of memory", "memory limit"] },
     Workload { name: "panic", cause: &["logged", "panic: assignment to entry in nil map"] },
     Workload { name: "early-readiness", cause: &["requests failed", "during restart", "HTTP503"] },
@@ -72,15 +72,16 @@ pub fn run(cluster: &Running, only: Option<&str>) -> Result<Value> {
     }
     leaks::images::load_all(cluster)?;
     let operator = Operator::start(&kubectl, &directory.join("operator.log"), &[operator_image::option()])?;
-    let soak_all = |some: &[&Workload]| {
-        thread::scope(|scope| {
-            let threads: Vec<_> =
-                some.iter().map(|it| scope.spawn(|| soak(it, &kubectl, &plugin, &directory))).collect();
-            let join = |thread: ScopedJoinHandle<'_, _>| thread.join().unwrap_or_else(|panic| resume_unwind(panic));
-            threads.into_iter().map(join).collect::<Vec<_>>()
-        })
-    };
-    let trials: Result<Vec<Trial>> = workloads.chunks(AT_ONCE).flat_map(soak_all).collect();
+    let trials: Result<Vec<Trial>> = thread::scope(|scope| {
+        let mut threads = Vec::new();
+        for workload in &workloads {
+            if !threads.is_empty() {
+                thread::sleep(STAGGER);
+            }
+            threads.push(scope.spawn(|| soak(workload, &kubectl, &plugin, &directory)));
+        }
+        threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
+    });
     operator.stop()?;
     let trials = trials?;
     let count = |has: fn(&Trial) -> bool| trials.iter().filter(|trial| has(trial)).count();
