@@ -13,8 +13,8 @@ use soak_faults::{
 
 use crate::{cluster, kubectl::Kubectl, operator, tools, workspace};
 
-/// Default number of concurrent sessions, for two cores.
-const PARALLEL: usize = 4;
+/// Default number of concurrent sessions, for two cores. With more, requests can take so long that a revert misses its deadline.
+const PARALLEL: usize = 3;
 
 /// Number of seeds in the short campaign, which covers each scenario once.
 pub const SHORT: u64 = 24;
