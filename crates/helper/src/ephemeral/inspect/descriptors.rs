@@ -75,11 +75,18 @@ impl Descriptors {
     }
 
     pub(super) fn add_sockets(&self, snapshot: &mut Snapshot<'_>) {
+        // The kernel walks its whole table even if the pod has no connection.
+        if self.sockets.is_empty() {
+            return;
+        }
         let server_ports: Vec<u16> = sockets::servers().iter().map(|socket| socket.local.port()).collect();
         let mut rest = self.sockets.clone();
         for socket in sockets::all() {
             if let Some(count) = rest.remove(&socket.inode) {
                 snapshot.add(&socket.describe(&server_ports), false, count);
+            }
+            if rest.is_empty() {
+                break;
             }
         }
         snapshot.add("closed TCP or Unix", true, rest.values().sum());

@@ -37,6 +37,8 @@ const REST_FACTOR: u32 = 100;
 /// Number of collections that a judgment needs, and their factor. A run of five minutes then has enough for pauses of half a second.
 const FIRST_COLLECTIONS: u32 = 12;
 const FIRST_REST_FACTOR: u32 = 30;
+/// Factor by which the time until the next search for sites exceeds the processor time of the last one. It grows with the number of sockets.
+const SITES_REST_FACTOR: u32 = 200;
 
 /// Arguments of an inspector.
 #[derive(Clone, Debug, Args)]
@@ -94,7 +96,7 @@ async fn inspect(config: &Config, program: &mut Option<Program>) -> ExitStatus {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     // A program that has just started gets one interval before its first collection.
     let (mut profile_at, mut collect_at) = (started, started + config.interval / 2);
-    let mut collections = 0_u32;
+    let (mut sites_at, mut collections) = (started, 0_u32);
     loop {
         let now = match program {
             Some(program) => tokio::select! { now = ticks.tick() => now, () = program.allow_exit() => continue },
@@ -110,7 +112,13 @@ async fn inspect(config: &Config, program: &mut Option<Program>) -> ExitStatus {
             .min(MAX_PROFILE_INTERVAL)
             .saturating_sub(config.interval / 2);
         let is_due = now >= profile_at;
-        kernel::measure(&mut trackers, millis, &processes, is_due.then_some(&config.ignore));
+        if is_due && now >= sites_at {
+            let before = processor_time();
+            kernel::measure(&mut trackers, millis, &processes, Some(&config.ignore));
+            sites_at = now + (SITES_REST_FACTOR * processor_time().saturating_sub(before)).min(MAX_PROFILE_INTERVAL);
+        } else {
+            kernel::measure(&mut trackers, millis, &processes, None);
+        }
         trackers.get(Quantity::Memory).limit = config.memory_limit;
         if let Some(gauges) = &config.gauges {
             gauges::measure(&mut trackers, millis, gauges, &config.ignore).await;
@@ -135,6 +143,12 @@ async fn inspect(config: &Config, program: &mut Option<Program>) -> ExitStatus {
             profile_at = now + period;
         }
     }
+}
+
+/// Returns the time for which this thread has run. Unlike a clock, it doesn't grow while a busy node delays the inspector.
+fn processor_time() -> Duration {
+    let statistics = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
+    Duration::from_nanos(statistics.split(' ').next().and_then(|it| it.parse().ok()).unwrap_or(0))
 }
 
 fn print(line: Line) {

@@ -226,6 +226,10 @@ impl Workload {
             spec["loads"] =
                 json!([{"name": "shop", "rate": 200, "resources": resources, "http": {"requests": [request]}}]);
         }
+        // Both twins stall while their pods start, which would decide their P99.
+        if !matches!(self.inspection, Inspection::Usual) {
+            spec["loads"][0]["warmUp"] = "30s".into();
+        }
         let selector = json!({"matchLabels": {"app": "shop"}});
         spec["monitors"] = match self.inspection {
             Inspection::Usual => json!([{"name": "shop", "podLeaks": {"selector": selector}}]),
