@@ -19,12 +19,16 @@ impl Values {
         Self(load.mounted.iter().map(|file| fs::read(file).ok()).collect())
     }
 
+    pub const fn is_incomplete(&self) -> bool {
+        self.0.is_none()
+    }
+
     /// Applies each change. A missing or invalid value leaves the previous one in use.
     pub async fn follow(mut self, load: &BuiltIn, targets: &[Target]) -> Infallible {
         loop {
             sleep(INTERVAL).await;
             let current = Self::read(load);
-            if current.0.is_none() || current == self {
+            if current.is_incomplete() || current == self {
                 continue;
             }
             self = current;

@@ -15,7 +15,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{head::basic, origin::Origin, server::Server, template::escape};
+use super::{head::basic, origin::Origin, reload::Values, server::Server, template::escape};
 use crate::{
     config::{BuiltIn, OAuth2, Protocol, Tls},
     recorder::Failure,
@@ -65,6 +65,12 @@ impl Seconds {
     }
 }
 
+#[derive(Clone)]
+struct Credentials {
+    id: String,
+    secret: String,
+}
+
 struct Grant {
     header: HeaderValue,
     expires_at: Instant,
@@ -77,6 +83,7 @@ pub(super) struct Token {
     /// Settings of the connection to the token endpoint.
     settings: BuiltIn,
     place: Cell<Place>,
+    credentials: RefCell<Option<Credentials>>,
     grant: RefCell<Option<Grant>>,
     /// Problem of the last attempt.
     problem: RefCell<Option<String>>,
@@ -93,6 +100,7 @@ impl Token {
             path,
             settings: BuiltIn { tls, protocol: Protocol::Http1, ..load.clone() },
             place: Cell::new(Place::Header),
+            credentials: RefCell::default(),
             grant: RefCell::default(),
             problem: RefCell::default(),
             rejection: Notify::new(),
@@ -159,9 +167,21 @@ impl Token {
         Ok((token.ok_or("the response has no access_token")?, lifetime.unwrap_or(DEFAULT_LIFETIME).min(MAX_LIFETIME)))
     }
 
+    /// Returns the current credentials, or the previous ones while their Secret is missing.
+    fn read_credentials(&self) -> Result<Credentials, String> {
+        let mut last = self.credentials.borrow_mut();
+        if let Some(last) = &*last
+            && Values::read(&self.settings).is_incomplete()
+        {
+            return Ok(last.clone());
+        }
+        let current = Credentials { id: self.login.client_id.read()?, secret: self.login.client_secret.read()? };
+        Ok(last.insert(current).clone())
+    }
+
     async fn post(&self, place: Place) -> Result<(StatusCode, Answer), String> {
-        let OAuth2 { token_url: _, client_id, client_secret, scopes, audience } = &self.login;
-        let (id, secret) = (client_id.read()?, client_secret.read()?);
+        let OAuth2 { scopes, audience, .. } = &self.login;
+        let Credentials { id, secret } = self.read_credentials()?;
         let mut fields = vec![("grant_type", "client_credentials".to_owned())];
         fields.extend((!scopes.is_empty()).then(|| ("scope", scopes.join(" "))));
         fields.extend(audience.clone().map(|audience| ("audience", audience)));
