@@ -21,10 +21,11 @@ spec:
             duration: 10s
             http:
               requests: [{name: put, method: POST, url: "http://${steps.members.outputs.leaderAddress}:2379/v3/kv/put", body: '{"key": "L2xhdGVuY3k=", "value": "c29haw=="}'}]
+        # Each linearizable read takes a round through all members. At 200 per second, two shared cores would measure their own queue.
         - name: reads
           load:
-            rate: 200
-            duration: 10s
+            rate: 50
+            duration: 40s
             http:
               requests:
                 - {name: leader, method: POST, url: "http://${steps.members.outputs.leaderAddress}:2379/v3/kv/range", body: &key '{"key": "L2xhdGVuY3k="}', bodyContains: c29haw==}

@@ -59,6 +59,9 @@ pub fn create_network(layout: &Layout) -> Result<()> {
         "sysctl",
         "-qw",
         "net.ipv4.ip_forward=1",
+        // The bridge otherwise sends packets to a deleted pod for up to a minute, and a client without a timeout can wait for two.
+        "net.ipv4.neigh.soakbr.base_reachable_time_ms=2000",
+        "net.ipv4.neigh.soakbr.delay_first_probe_time=1",
     ]))?;
     // The host reaches pods and Services through the namespace, which has the rules of kube-proxy.
     for range in [layout.pods(), layout.services()] {
