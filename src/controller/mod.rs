@@ -159,7 +159,7 @@ impl Operator {
             injection_wakeups,
             shutdown.clone(),
         ));
-        controllers.spawn(schedule::run(ctx.controller.clone(), settings.namespace.clone(), owned, shutdown.clone()));
+        controllers.spawn(schedule::run(ctx.clone(), settings.namespace.clone(), owned, shutdown.clone()));
         controllers.spawn(search::run(ctx.clone(), settings.namespace.clone(), searched, shutdown.clone()));
         controllers.spawn(template::run(ctx.controller.clone(), settings.namespace, shutdown.clone()));
         let gauges = tokio::spawn(gauges::update_run_gauges(store.clone(), ctx.clone()));

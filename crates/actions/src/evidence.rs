@@ -80,6 +80,23 @@ impl SystemPods {
         names.filter(|name| is_path_segment(name)).collect()
     }
 
+    /// Returns the images of the pods' containers, each with the digest that its node has pulled.
+    pub fn images(&self) -> BTreeSet<String> {
+        let of_pod = |pod: &DynamicObject| {
+            let statuses = containers(pod);
+            let describe = |container: &Value| {
+                let image = field(&container["image"]);
+                let status = statuses.iter().find(|status| status["name"] == container["name"]);
+                match status.and_then(|status| status["imageID"].as_str()?.rsplit_once("sha256:")) {
+                    Some((_, digest)) if !image.contains('@') => format!("{image}@sha256:{}", text::head(digest, 64)),
+                    _ => image,
+                }
+            };
+            pod.data["spec"]["containers"].as_array().into_iter().flatten().map(describe).collect::<Vec<_>>()
+        };
+        self.pods.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none()).flat_map(of_pod).collect()
+    }
+
     /// Returns up to `limit` pods with their logs since a time. Adds the first failure to read a log to `problems`.
     pub async fn describe(&self, limit: usize, since: DateTime<Utc>, problems: &mut Vec<String>) -> Vec<PodRecord> {
         let api: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);

@@ -65,6 +65,10 @@ pub mod label {
         pub const REQUESTED_BY: &str = "soak.dev/requested-by";
         /// Name of the schedule that created the run.
         pub const SCHEDULE: &str = "soak.dev/schedule";
+        /// UID of the schedule whose history a ConfigMap contains.
+        pub const HISTORY: &str = "soak.dev/history";
+        /// Annotation of a schedule with a time in RFC 3339. Runs that were created before it are not part of `baseline.lastRuns`.
+        pub const BASELINE_SINCE: &str = "soak.dev/baseline-since";
         /// Name of the search that created the run.
         pub const SEARCH: &str = "soak.dev/search";
         /// Annotation with the value `Never` on the object of a `resource` step that the run doesn't delete.

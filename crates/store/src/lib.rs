@@ -7,6 +7,7 @@
 
 mod configmap;
 mod connect;
+pub mod history;
 mod immutable;
 mod index;
 mod kube_error;

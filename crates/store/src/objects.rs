@@ -1,5 +1,6 @@
 //! Files and records of runs in an object store.
 
+mod catalog;
 mod error;
 mod listing;
 
@@ -144,6 +145,12 @@ impl ObjectStoreClient {
     /// Reads a record as it is stored. The result is empty if the record does not exist.
     pub(super) async fn record_bytes(&self, run: &RunRef, part: RecordPart) -> Result<Bytes, StoreError> {
         Ok(self.read_bytes(&self.file_path(run, &record_file_name(part))).await?.unwrap_or_default())
+    }
+
+    /// Returns the summary of a run attempt as it is stored, or `None` if it does not exist.
+    pub async fn summary_text(&self, run: &RunRef) -> Result<Option<String>, StoreError> {
+        let content = self.read_file(run, &record_file_name(RecordPart::Summary)).await?;
+        Ok(content.and_then(|content| String::from_utf8(content).ok()))
     }
 
     /// Returns the record of a section, or `None` if it does not exist.

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use super::{
     configmap::{ConfigMapRecord, RecordPart, record_name},
     kube_error::StoreError,
-    objects::{ObjectStoreClient, record_file_name},
+    objects::ObjectStoreClient,
     store::{self, Stored, StoredRecord},
 };
 use soak_api::records::RunRef;
@@ -24,8 +24,7 @@ pub async fn read_summary(
     run: &RunRef,
 ) -> Result<Option<String>, StoreError> {
     if let Some(objects) = objects {
-        let content = objects.read_file(run, &record_file_name(RecordPart::Summary)).await?;
-        return Ok(content.and_then(|content| String::from_utf8(content).ok()));
+        return objects.summary_text(run).await;
     }
     let record = store::get_record(client, &run.namespace, &record_name(run, RecordPart::Summary)).await?;
     Ok(record.map(|record| record.text))

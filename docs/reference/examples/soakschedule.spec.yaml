@@ -9,6 +9,7 @@ spec:
   concurrencyPolicy: Forbid
   successfulRunsHistoryLimit: 10
   failedRunsHistoryLimit: 20
+  rememberedRuns: 1000
   suspend: false
   runTemplate:
     metadata:

@@ -12,6 +12,7 @@ use crate::controller::driver::{
     ReconcileFailures,
     backoff::{Backoff, FailedTasks},
 };
+use soak_api::Reason;
 use soak_engine::schedule::Problem;
 
 /// Delays after errors and failed tasks.
@@ -24,6 +25,7 @@ pub(crate) enum Task {
     Create,
     Abort(String),
     Delete(String),
+    Remember(String),
     Notify,
 }
 
@@ -79,6 +81,13 @@ impl OwnerCache {
         let inner = self.0.lock();
         let mut problems = inner.problems.iter();
         problems.find(|(task, _)| matches!(task, Task::Abort(_) | Task::Delete(_))).map(|(_, problem)| problem.clone())
+    }
+
+    /// Returns a problem with the history that only a user can end.
+    pub(crate) fn history_problem(&self) -> Option<Problem> {
+        let inner = self.0.lock();
+        let mut problems = inner.problems.iter().filter(|(task, _)| matches!(task, Task::Remember(_)));
+        problems.find(|(_, problem)| problem.reason == Reason::InfrastructureError).map(|(_, problem)| problem.clone())
     }
 
     /// Removes the failures of tasks that are no longer requested.

@@ -11,7 +11,7 @@ use tracing::{debug, warn};
 use super::{
     cache::{TaskOutput, TaskResult},
     redaction,
-    results::stores,
+    results::{history, stores},
 };
 use crate::controller::run::context::{self, RunContext, run_identity};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -19,7 +19,7 @@ use soak_api::{
     Reason, SoakRun,
     checkpoint::{Notification, NotificationKind, RecordRef, StepState},
     names::{GROUP, VERSION, event},
-    records::CycleRecord,
+    records::{CycleRecord, Recurrence},
     spec::{
         monitor::Severity,
         notifications::{Notifications, ReceiverType},
@@ -144,7 +144,8 @@ async fn try_send(
         Some(record) => failed_step(ctx, run, record).await,
         None => FailedStep::default(),
     };
-    let variable = notification_variable(run, notification, &step);
+    let recurrence = find_recurrence(ctx, run, notification).await;
+    let variable = notification_variable(run, notification, &step, recurrence.as_ref());
     let (content_type, body) = match (spec.type_, &spec.body) {
         (ReceiverType::Alertmanager, _) => ("application/json", alerts(run, notification, &variable)),
         (ReceiverType::Webhook, None) => ("application/cloudevents+json", cloud_event(run, notification, variable)),
@@ -236,6 +237,15 @@ fn scope(run: &SoakRun, plan: Option<&Plan>) -> Scope {
     )
 }
 
+/// Returns how the verdict of a scheduled run compares with earlier ones. Without the summary, the notification is sent without it.
+async fn find_recurrence(ctx: &RunContext, run: &SoakRun, notification: &Notification) -> Option<Recurrence> {
+    let is_failure = notification.kind == NotificationKind::RunFinished && notification.severity == Severity::Critical;
+    if !is_failure || history::Owner::of(run).is_none() {
+        return None;
+    }
+    timeout(RECORD_TIMEOUT, history::read_summary(ctx, run)).await.ok()?.ok()??.recurrence
+}
+
 /// Returns the failed step of a section from its record. Without the record, the result is empty.
 async fn failed_step(ctx: &RunContext, run: &SoakRun, record: RecordRef) -> FailedStep {
     match timeout(RECORD_TIMEOUT, read_record(ctx, run, record)).await {
@@ -276,11 +286,18 @@ fn find_failed_step(record: &CycleRecord) -> FailedStep {
 }
 
 /// Returns the variable `notification` of the template. All fields are always set, so that templates need no conditions.
-fn notification_variable(run: &SoakRun, notification: &Notification, step: &FailedStep) -> Value {
+fn notification_variable(
+    run: &SoakRun,
+    notification: &Notification,
+    step: &FailedStep,
+    recurrence: Option<&Recurrence>,
+) -> Value {
     let Notification { id, kind, at, severity, reason, message, subject, record, omitted, released_at: _ } =
         notification;
     let FailedStep { name, log, command } = step;
-    let (message, log) = (&text::without_colors(message), &text::without_colors(log));
+    let message = recurrence.map_or_else(|| message.clone(), |it| format!("{message}; {}", it.describe()));
+    let (message, log) = (&text::without_colors(&message), &text::without_colors(log));
+    let search = &recurrence.and_then(|it| it.search.clone()).unwrap_or_default();
     let run = format!(
         "{}/{}",
         run.metadata.namespace.as_deref().unwrap_or_default(),
@@ -290,7 +307,9 @@ fn notification_variable(run: &SoakRun, notification: &Notification, step: &Fail
     if *omitted > 0 {
         lines.push(format!("Similar notifications that were omitted: {omitted}"));
     }
-    for (title, value) in [("Step: ", name), ("Log:\n", log), ("Reproduce: ", command)] {
+    for (title, value) in
+        [("Step: ", name), ("Log:\n", log), ("Reproduce: ", command), ("Find the first bad value: ", search)]
+    {
         if !value.is_empty() {
             lines.push(format!("{title}{value}"));
         }

@@ -359,6 +359,9 @@ async fn handle_missing_cluster(
 }
 
 async fn delete_run(ctx: &RunContext, run: &SoakRun) -> TaskResult {
+    if super::results::history::awaits_entry(ctx, run).await {
+        return TaskResult::Retry;
+    }
     let runs: Api<SoakRun> = Api::namespaced(ctx.controller.client.clone(), &run.namespace().unwrap_or_default());
     let parameters = DeleteParams {
         preconditions: Some(Preconditions { uid: run.uid(), resource_version: None }),

@@ -19,7 +19,8 @@ fn task_for(effect: &ScheduleEffect) -> Option<Task> {
         ScheduleEffect::Create { .. } => Task::Create,
         ScheduleEffect::Abort { name, .. } => Task::Abort(name.clone()),
         ScheduleEffect::Delete { name, .. } => Task::Delete(name.clone()),
-        ScheduleEffect::EmitEvent(_) => return None,
+        ScheduleEffect::Remember { name, .. } => Task::Remember(name.clone()),
+        ScheduleEffect::DeleteUnlistedPages | ScheduleEffect::EmitEvent(_) => return None,
     })
 }
 
@@ -28,10 +29,21 @@ impl ScheduleReconciler<'_> {
     pub(super) async fn perform_effects(&mut self, effects: Vec<ScheduleEffect>) -> Result<bool, ReconcileError> {
         let (mut has_changed, had_problem) = (false, self.cache.upkeep_problem().is_some());
         self.cache.retain_tasks(&effects.iter().filter_map(task_for).collect::<Vec<_>>());
+        if effects.contains(&ScheduleEffect::DeleteUnlistedPages) {
+            self.delete_unlisted_pages().await?;
+        }
+        let mut has_remembered = false;
         for effect in effects {
             let Some(task) = task_for(&effect).filter(|task| !self.cache.is_backing_off(task)) else { continue };
             let done = match effect {
-                ScheduleEffect::EmitEvent(_) => continue,
+                ScheduleEffect::DeleteUnlistedPages | ScheduleEffect::EmitEvent(_) => continue,
+                // The next entry needs the page of this one in the status.
+                ScheduleEffect::Remember { .. } if has_remembered => continue,
+                ScheduleEffect::Remember { name, uid } => {
+                    (has_remembered, has_changed) = (true, true);
+                    let stored = self.remember(&name, &uid).await?;
+                    stored.map(|entry| self.stored_entry = Some(entry))
+                }
                 ScheduleEffect::Validate => {
                     let result = self.validate_template().await;
                     self.template_accepted = result.is_ok();

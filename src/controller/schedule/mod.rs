@@ -1,8 +1,9 @@
 //! Controller of `SoakSchedule`. It observes the runs of a schedule, and waits for its effects within the reconcile.
 //!
-//! This folder may use [`driver`], [`owner`](super::owner) and [`watched`](super::watched), but no other controller.
+//! This folder may use [`driver`], [`owner`](super::owner) and [`watched`](super::watched), and the results of runs.
 
 mod effects;
+mod history;
 
 use std::{
     sync::Arc,
@@ -22,12 +23,13 @@ use crate::{
             ControllerContext, ReconcileFailures,
             machine::{self, Machine, Sorted},
         },
+        run::context::RunContext,
         watched::{Cached, run::CachedRun},
     },
     telemetry::ScheduleState,
 };
 use soak_api::{SoakSchedule, SoakScheduleStatus};
-use soak_engine::schedule::{self, RunObservation, ScheduleDecision, ScheduleEffect, ScheduleObservation};
+use soak_engine::schedule::{self, RunObservation, ScheduleDecision, ScheduleEffect, ScheduleObservation, StoredEntry};
 use soak_limits::fair::FairSemaphore;
 use soak_net::cluster::client::Account;
 
@@ -35,7 +37,7 @@ type CachedSchedule = Cached<SoakSchedule>;
 
 /// State that all reconciles of schedules share.
 struct ScheduleContext {
-    controller: ControllerContext,
+    runs: Arc<RunContext>,
     owned_runs: OwnedRuns<SoakSchedule>,
     caches: Caches<OwnerCache>,
     permits: FairSemaphore,
@@ -43,11 +45,12 @@ struct ScheduleContext {
 
 /// Reconciles schedules until `shutdown` completes.
 pub(super) async fn run(
-    ctx: ControllerContext,
+    runs: Arc<RunContext>,
     namespace: Option<String>,
     owned_runs: OwnedRuns<SoakSchedule>,
     shutdown: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
+    let ctx = &runs.controller;
     let (on_delete, on_list) = (ctx.metrics.clone(), ctx.metrics.clone());
     let (store, watched) = owner::reflect(
         watch::watch(ctx.client.clone(), namespace.as_deref()),
@@ -56,7 +59,7 @@ pub(super) async fn run(
     );
     let wakeups = owned_runs.wakeups().stream();
     let permits = FairSemaphore::new(MAX_CONCURRENT_RECONCILES);
-    let context = ScheduleContext { controller: ctx, owned_runs, caches: Caches::default(), permits };
+    let context = ScheduleContext { runs, owned_runs, caches: Caches::default(), permits };
     driver::run(Arc::new(context), store, watched, wakeups, shutdown).await;
 }
 
@@ -67,7 +70,7 @@ impl Reconciler for ScheduleContext {
     const BACKOFF: Backoff = BACKOFF;
 
     fn controller(&self) -> &ControllerContext {
-        &self.controller
+        &self.runs.controller
     }
 
     fn caches(&self) -> &Caches<OwnerCache> {
@@ -81,7 +84,7 @@ impl Reconciler for ScheduleContext {
     async fn reconcile(&self, cached: &CachedSchedule, cache: &Arc<OwnerCache>) -> Result<Action, ReconcileError> {
         let schedule = match cached.parse() {
             Ok(schedule) => schedule,
-            Err(error) => return Ok(driver::report_invalid(&self.controller, cached, &error)),
+            Err(error) => return Ok(driver::report_invalid(&self.runs.controller, cached, &error)),
         };
         let span = info_span!("schedule", namespace = schedule.namespace(), schedule = schedule.name_any());
         let reconciler = ScheduleReconciler {
@@ -90,6 +93,7 @@ impl Reconciler for ScheduleContext {
             schedule,
             found_runs: Vec::new(),
             template_accepted: false,
+            stored_entry: None,
             written_at: None,
         };
         reconciler.reconcile().instrument(span).await
@@ -105,6 +109,8 @@ struct ScheduleReconciler<'a> {
     found_runs: Vec<(RunObservation, String)>,
     /// Whether the API server has accepted the current run template.
     template_accepted: bool,
+    /// Entry that the next decision adds to the status.
+    stored_entry: Option<StoredEntry>,
     /// Time at which this reconcile sent its last status write.
     written_at: Option<Instant>,
 }
@@ -133,7 +139,7 @@ impl<'a> ScheduleReconciler<'a> {
             last_verdict: status.last_run.as_ref().map(|run| run.verdict.as_str()),
         };
         let namespace = self.schedule.namespace().unwrap_or_default();
-        self.ctx.controller.metrics.set_schedule(&namespace, &self.schedule.name_any(), state);
+        self.ctx.runs.controller.metrics.set_schedule(&namespace, &self.schedule.name_any(), state);
     }
 
     fn status(&self) -> SoakScheduleStatus {
@@ -154,7 +160,7 @@ impl<'a> ScheduleReconciler<'a> {
         runs
     }
 
-    fn observe(&self) -> ScheduleObservation {
+    fn observe(&mut self) -> ScheduleObservation {
         ScheduleObservation {
             runs: self.runs().into_iter().map(|(run, _)| run).collect(),
             validation: if self.template_accepted {
@@ -164,6 +170,8 @@ impl<'a> ScheduleReconciler<'a> {
             },
             creation_error: self.cache.problem(&Task::Create),
             maintenance_error: self.cache.upkeep_problem(),
+            stored_entry: self.stored_entry.take(),
+            history_error: self.cache.history_problem(),
         }
     }
 
@@ -183,7 +191,7 @@ impl<'a> ScheduleReconciler<'a> {
     fn client(&self) -> RunClient<'a> {
         let namespace = self.schedule.namespace().unwrap_or_default();
         let account = Account { namespace, name: self.schedule.spec.service_account_name.clone() };
-        RunClient { ctx: &self.ctx.controller, account }
+        RunClient { ctx: &self.ctx.runs.controller, account }
     }
 
     /// Returns the observation of a run with its resource version, or `None` if the schedule does not own the run.
@@ -198,7 +206,7 @@ impl Machine for ScheduleReconciler<'_> {
     type Effect = ScheduleEffect;
 
     fn context(&self) -> (&ControllerContext, &ReconcileFailures) {
-        (&self.ctx.controller, (**self.cache).as_ref())
+        (&self.ctx.runs.controller, (**self.cache).as_ref())
     }
 
     fn object(&self) -> &SoakSchedule {
@@ -210,7 +218,8 @@ impl Machine for ScheduleReconciler<'_> {
     }
 
     fn decide(&mut self) -> Option<ScheduleDecision> {
-        Some(schedule::decide(&self.schedule, &self.observe(), machine::now()))
+        let observation = self.observe();
+        Some(schedule::decide(&self.schedule, &observation, machine::now()))
     }
 
     fn sort(effect: ScheduleEffect) -> Sorted<ScheduleEffect> {

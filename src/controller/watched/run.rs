@@ -35,6 +35,7 @@ pub struct RunSummary {
 /// Data of a run that its schedule or search needs.
 #[derive(Clone, Debug)]
 struct ScheduledRun {
+    attempt: u32,
     scheduled_at: Option<DateTime<Utc>>,
     finished_at: Option<DateTime<Utc>>,
     history: History,
@@ -47,6 +48,7 @@ struct ScheduledRun {
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct SelectedFields {
+    attempt: Value,
     phase: Value,
     reason: Value,
     joins_baseline: Value,
@@ -93,6 +95,7 @@ impl ScheduledRun {
         let status = status.read_upgraded_fields(renames::table::status(&kind));
         let [requested, current] = [&spec, &status].map(|it| it.rerun_token.as_str().unwrap_or_default());
         Self {
+            attempt: u32::deserialize(&status.attempt).unwrap_or_default(),
             scheduled_at: metadata.annotations.scheduled_at.as_ref().and_then(|at| at.parse().ok()),
             finished_at: status.finished_at.as_str().and_then(|at| at.parse().ok()),
             history: History::of(
@@ -125,6 +128,7 @@ impl CachedRun {
         Some(RunObservation {
             name: self.metadata.name.clone().unwrap_or_default(),
             uid: self.metadata.uid.clone().unwrap_or_default(),
+            attempt: schedule.attempt,
             phase: if schedule.awaits_rerun { RunPhase::Pending } else { self.summary.phase },
             created_at: created.and_then(|at| DateTime::from_timestamp(at.0.as_second(), 0)).unwrap_or_default(),
             finished_at: schedule.finished_at,

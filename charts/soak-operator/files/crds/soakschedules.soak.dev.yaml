@@ -70,6 +70,12 @@ spec:
                 maximum: 200.0
                 minimum: 0.0
                 type: integer
+              rememberedRuns:
+                default: 400
+                description: Number of finished runs in the history, from 0 to 1,000. Defaults to 400. The history has the verdict, checks, metrics, parameters and images of each run, also after the run is deleted.
+                maximum: 1000.0
+                minimum: 0.0
+                type: integer
               runTemplate:
                 description: Template for the runs.
                 properties:
@@ -230,6 +236,49 @@ spec:
               handledUntil:
                 description: Deprecated.
                 x-kubernetes-preserve-unknown-fields: true
+              history:
+                description: Index of the history, which `kubectl soak history` prints.
+                properties:
+                  existingRuns:
+                    description: Run attempts that have an entry and still exist, as `UID/ATTEMPT`.
+                    items:
+                      type: string
+                    maxItems: 1000
+                    type: array
+                  expiredRuns:
+                    description: UIDs of the latest successful runs that the history limit has deleted. They remain in `baseline.lastRuns`.
+                    items:
+                      type: string
+                    maxItems: 40
+                    type: array
+                  pages:
+                    description: ConfigMaps with the entries, oldest first.
+                    items:
+                      description: Immutable ConfigMap with a part of the history.
+                      properties:
+                        digest:
+                          description: Digest of its content. Users can write ConfigMaps, but not this status.
+                          type: string
+                        name:
+                          description: Name of the ConfigMap.
+                          type: string
+                        runs:
+                          description: Number of runs that it adds to the history.
+                          minimum: 0.0
+                          type: integer
+                        until:
+                          description: Time at which the latest of its runs was created.
+                          format: date-time
+                          type: string
+                      required:
+                      - digest
+                      - name
+                      - runs
+                      - until
+                      type: object
+                    maxItems: 128
+                    type: array
+                type: object
               lastProcessedTime:
                 description: Time up to which all scheduled times are processed. Their runs were created or skipped.
                 format: date-time

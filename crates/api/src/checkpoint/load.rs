@@ -247,6 +247,7 @@ impl SampledTime {
 /// State of a load. Its size depends on neither the rate nor the time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent, and checkpoints store them")]
 pub struct LoadStatus {
     /// Name of the load or of its step.
     pub name: String,
@@ -260,6 +261,9 @@ pub struct LoadStatus {
     pub is_over: bool,
     /// Whether no check, expression or threshold reads the results.
     pub is_unjudged: bool,
+    /// Whether the load expects no reply, so that a server that hangs fails no request.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub expects_no_reply: bool,
     /// Whether the first requests have shown that the load is set up correctly.
     pub has_worked: bool,
     /// Until then, whether a request with each name has succeeded.

@@ -154,6 +154,9 @@ pub struct LoadRecord {
     /// Whether no check, expression or threshold has read the results. Only set in summaries.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub unjudged: bool,
+    /// Whether the load expects no reply, so that a server that hangs fails no request.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub expects_no_reply: bool,
     /// Effects of the faults. Only set in the records of sections.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<FaultImpact>,
@@ -182,6 +185,7 @@ impl LoadRecord {
             last_error: results.last_error.clone(),
             last_exception: results.last_exception.clone(),
             unjudged: false,
+            expects_no_reply: load.expects_no_reply,
             faults: Vec::new(),
             timeline: Vec::new(),
         }

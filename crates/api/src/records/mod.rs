@@ -5,6 +5,7 @@
 //! This folder may use the checkpoint, from which records are created.
 
 mod bound;
+mod entry;
 mod evidence;
 mod from_status;
 mod history;
@@ -16,6 +17,7 @@ mod measurements;
 mod monitor;
 mod provenance;
 mod record;
+mod recurrence;
 mod schema;
 mod summary;
 mod text;
@@ -25,6 +27,7 @@ pub mod samples;
 #[cfg(test)]
 mod text_tests;
 
+pub use entry::{FailureKind, HistoryEntry, MAX_ENTRY_BYTES};
 pub use evidence::{EventRecord, EvidenceRecord, MatchedLine, PodContainerRecord, PodRecord};
 pub use history::{CycleHistory, FaultCounts, Period};
 pub use index::{Index, IndexSchema, IndexedFile};
@@ -38,6 +41,7 @@ pub use record::{
     ArtifactRecord, ArtifactsRecord, ContainerRecord, CycleRecord, CycleSchema, Environment, LogRecord, PhaseRecord,
     RunRef, SkippedFileRecord, StepRecord,
 };
+pub use recurrence::{EarlierRun, InputChange, InputKind, Occurrence, Recurrence};
 pub use schema::schemas;
-pub use summary::{MetricSummary, SectionSummary, SuccessRate, SummaryRecord, SummarySchema, Verdict};
+pub use summary::{MAX_IMAGES, MetricSummary, SectionSummary, SuccessRate, SummaryRecord, SummarySchema, Verdict};
 pub use text::{MAX_RECORD_BYTES, RecordText, digest};

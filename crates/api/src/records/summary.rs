@@ -1,11 +1,13 @@
 //! Summary of a run attempt.
 
+use std::collections::BTreeSet;
+
 use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    CycleHistory, EvidenceRecord, SeriesRecord,
+    CycleHistory, EvidenceRecord, Recurrence, SeriesRecord,
     load::LoadRecord,
     monitor::{AlertRecord, MonitorRecord},
     provenance::{Provenance, Snapshot},
@@ -16,6 +18,9 @@ use crate::{
     checkpoint::{Cause, CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase},
     spec::criteria::Percentile,
 };
+
+/// Maximum number of tested images.
+pub const MAX_IMAGES: usize = 32;
 
 /// Version of [`SummaryRecord`]. Fields can be added within a version, but not changed or removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -96,7 +101,7 @@ impl MetricSummary {
         }
     }
 
-    fn is_finite(&self) -> bool {
+    pub(super) fn is_finite(&self) -> bool {
         [self.mean, self.min, self.max, self.p50, self.p90, self.p95, self.p99, self.relative_error]
             .iter()
             .all(|value| value.is_finite())
@@ -175,6 +180,13 @@ pub struct SummaryRecord {
     /// Results of the loads during the whole run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub loads: Vec<LoadRecord>,
+    /// Name of the schedule that has created the run.
+    pub schedule: Option<String>,
+    /// Images of the pods in `spec.evidence` at the end of a schedule's run, with their digests.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<String>,
+    /// Comparison with the earlier runs of the schedule. Only set for a failed run.
+    pub recurrence: Option<Recurrence>,
     /// Versions, parameters and roles of the run.
     pub environment: Environment,
 }
@@ -185,6 +197,17 @@ const fn is_zero(value: &u32) -> bool {
 }
 
 impl SummaryRecord {
+    /// Returns the images that a run records regardless of its verdict: those of its pods, or else those of its last snapshot.
+    pub fn tested_images(&self) -> Vec<String> {
+        let objects = self.snapshots.last().into_iter().flat_map(|snapshot| &snapshot.objects);
+        let images: BTreeSet<&String> = if self.images.is_empty() {
+            objects.flat_map(|object| &object.images).collect()
+        } else {
+            self.images.iter().collect()
+        };
+        images.into_iter().take(MAX_IMAGES).cloned().collect()
+    }
+
     /// Removes numbers that JSON can't represent, such as the mean of a metric without values.
     pub(super) fn keep_finite(&mut self) {
         self.metrics.retain(MetricSummary::is_finite);

@@ -15,6 +15,12 @@ use crate::{Condition, Duration, Reason, SoakRun, checkpoint::RunPhase, names::l
 
 /// Maximum number of active runs that a schedule creates, and that its status lists.
 pub const MAX_ACTIVE: usize = 32;
+/// Maximum number of ConfigMaps with the history of a schedule. It has room for the largest number of the largest entries.
+pub const MAX_PAGES: usize = 128;
+/// Maximum number of existing runs whose entries the status confirms. The history limits keep fewer.
+pub const MAX_EXISTING_RUNS: usize = 1_000;
+/// Number of deleted runs that `baseline.lastRuns` can select.
+pub const MAX_EXPIRED_RUNS: usize = 40;
 
 /// Policy for a scheduled time at which another run of the schedule is active.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -116,8 +122,17 @@ pub struct SoakScheduleSpec {
     #[serde(default = "default_failed")]
     #[schemars(range(max = 200))]
     pub failed_runs_history_limit: u32,
+    /// Number of finished runs in the history, from 0 to 1,000. Defaults to 400. The history has the verdict, checks, metrics, parameters
+    /// and images of each run, also after the run is deleted.
+    #[serde(default = "default_remembered")]
+    #[schemars(range(max = 1_000))]
+    pub remembered_runs: u32,
     /// Template for the runs.
     pub run_template: RunTemplate,
+}
+
+const fn default_remembered() -> u32 {
+    400
 }
 
 const fn default_successful() -> u32 {
@@ -164,6 +179,54 @@ pub struct FinishedRun {
     pub finished_at: Option<DateTime<Utc>>,
 }
 
+/// Immutable ConfigMap with a part of the history.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HistoryPage {
+    /// Name of the ConfigMap.
+    pub name: String,
+    /// Digest of its content. Users can write ConfigMaps, but not this status.
+    pub digest: String,
+    /// Number of runs that it adds to the history.
+    pub runs: u32,
+    /// Time at which the latest of its runs was created.
+    pub until: DateTime<Utc>,
+}
+
+/// Index of the history of a schedule.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HistoryIndex {
+    /// ConfigMaps with the entries, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_PAGES))]
+    pub pages: Vec<HistoryPage>,
+    /// Run attempts that have an entry and still exist, as `UID/ATTEMPT`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_EXISTING_RUNS))]
+    pub existing_runs: Vec<String>,
+    /// UIDs of the latest successful runs that the history limit has deleted. They remain in `baseline.lastRuns`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_EXPIRED_RUNS))]
+    pub expired_runs: Vec<String>,
+}
+
+impl HistoryIndex {
+    /// Returns the item of `existing_runs` for a run attempt.
+    pub fn key(uid: &str, attempt: u32) -> String {
+        format!("{uid}/{attempt}")
+    }
+
+    /// Returns whether an existing run attempt has its entry.
+    pub fn has_entry(&self, uid: &str, attempt: u32) -> bool {
+        self.existing_runs.contains(&Self::key(uid, attempt))
+    }
+
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
 /// Status of a schedule.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema, educe::Educe)]
@@ -206,9 +269,25 @@ pub struct SoakScheduleStatus {
     #[serde(default = "unobserved")]
     #[educe(Default = unobserved())]
     pub validated_generation: i64,
+    /// Index of the history, which `kubectl soak history` prints.
+    #[serde(skip_serializing_if = "HistoryIndex::is_empty")]
+    pub history: HistoryIndex,
 }
 
 impl SoakSchedule {
+    /// Returns the time from which runs count for `baseline.lastRuns`, or `None` if the baseline was never reset.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message if the annotation is not a time.
+    pub fn baseline_since(&self) -> Result<Option<DateTime<Utc>>, String> {
+        let Some(text) = self.annotations().get(label::BASELINE_SINCE) else { return Ok(None) };
+        text.trim().parse().map(Some).map_err(|_| {
+            let (annotation, name) = (label::BASELINE_SINCE, self.name_any());
+            format!("the annotation {annotation} of schedule {name} must be a time such as 2027-01-31T22:00:00Z")
+        })
+    }
+
     /// Returns the name of the run for a scheduled time. It depends only on that time, so that a crash can't create a second run.
     pub fn run_name(&self, scheduled_at: DateTime<Utc>) -> String {
         format!("{}-{}", self.name_any(), scheduled_at.format("%Y%m%d%H%M"))

@@ -214,6 +214,7 @@ fn new_status(plan: &Plan, load: &LoadPlan) -> LoadStatus {
         name: load.name.clone(),
         generator: load.spec.generator().into(),
         workers: load.workers,
+        expects_no_reply: load.spec.tcp.as_ref().is_some_and(|tcp| tcp.requests.iter().all(|it| it.expect.is_none())),
         totals: LoadResults { requests, ..LoadResults::default() },
         ..LoadStatus::default()
     }

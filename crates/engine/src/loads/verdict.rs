@@ -58,7 +58,7 @@ fn note(plan: &LoadPlan, load: &LoadStatus) -> Note {
     let mut parts: Vec<String> = obstacle.into_iter().chain([describe_total(load)]).collect();
     parts.extend(name_requests(load));
     parts.extend(describe_problems(plan, load));
-    if plan.spec.tcp.as_ref().is_some_and(|tcp| tcp.requests.iter().all(|request| request.expect.is_none())) {
+    if load.expects_no_reply {
         parts.push("no reply was tested (set expect)".into());
     }
     parts.extend(

@@ -1,4 +1,4 @@
-//! State machine of a schedule. It creates runs, aborts runs that are replaced and deletes old runs.
+//! State machine of a schedule. It creates runs, aborts runs that are replaced, remembers finished runs and deletes old ones.
 //!
 //! Like [`super::decide`], [`decide`] does no I/O. All scheduled times up to `status.lastProcessedTime` are processed. Of several later
 //! ones, only the latest creates a run. The name of a run is derived from its scheduled time, and the status records the name before
@@ -6,6 +6,7 @@
 //!
 //! This folder may use nothing of a run or an injection but their observations.
 
+mod history;
 mod runs;
 
 #[cfg(test)]
@@ -24,6 +25,7 @@ use soak_api::{
 };
 use soak_plan::{ObjectEvent, ObjectEventType};
 
+pub use history::{StoredEntry, awaits_entry};
 pub use soak_plan::schedule::CronSchedule;
 
 /// Maximum clock skew between operators. `status.lastProcessedTime` is corrected if it is further in the future.
@@ -34,6 +36,8 @@ const MAX_CLOCK_SKEW: TimeDelta = TimeDelta::minutes(10);
 pub struct RunObservation {
     pub name: String,
     pub uid: String,
+    /// Number of the run attempt.
+    pub attempt: u32,
     pub phase: RunPhase,
     pub created_at: DateTime<Utc>,
     pub finished_at: Option<DateTime<Utc>>,
@@ -63,11 +67,16 @@ pub struct ScheduleObservation {
     pub creation_error: Option<Problem>,
     /// Error of the last attempt to abort or delete a run.
     pub maintenance_error: Option<Problem>,
+    /// Entry that was stored since the last decision.
+    pub stored_entry: Option<StoredEntry>,
+    /// Error of the last attempt to store an entry, if only a user can end it.
+    pub history_error: Option<Problem>,
 }
 
 /// Operation to perform after the status is stored.
 ///
-/// Each decision requests an effect again until an observation shows its result, except for [`EmitEvent`](Self::EmitEvent).
+/// Each decision requests an effect again until an observation shows its result, except for [`EmitEvent`](Self::EmitEvent) and
+/// [`DeleteUnlistedPages`](Self::DeleteUnlistedPages).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ScheduleEffect {
     /// Validate the run template with a server-side dry run.
@@ -89,6 +98,13 @@ pub enum ScheduleEffect {
         /// UID of the run, as a precondition.
         uid: String,
     },
+    /// Store the entry of a finished run. Each entry changes the last page, so only one of these effects can succeed in a decision.
+    Remember {
+        name: String,
+        uid: String,
+    },
+    /// Delete the ConfigMaps of the history that the status doesn't list.
+    DeleteUnlistedPages,
     EmitEvent(ObjectEvent),
 }
 
@@ -139,6 +155,7 @@ impl ScheduleMachine<'_> {
                 Some(error.to_string())
             }
         };
+        self.update_history();
         self.delete_old_runs();
         let generation = self.schedule.metadata.generation.unwrap_or(0);
         if self.status.validated_generation != generation {
@@ -147,6 +164,7 @@ impl ScheduleMachine<'_> {
                 _ => self.effects.push(ScheduleEffect::Validate),
             }
         }
+        self.remember_runs();
         self.update_condition(generation, schedule_error);
     }
 
@@ -271,7 +289,8 @@ impl ScheduleMachine<'_> {
             .as_ref()
             .or(creation_error)
             .or(validation_error)
-            .or(self.observation.maintenance_error.as_ref());
+            .or(self.observation.maintenance_error.as_ref())
+            .or(self.observation.history_error.as_ref());
         let (value, reason, message) = if let Some(schedule_error) = schedule_error {
             (False, Reason::InvalidSchedule, schedule_error)
         } else if let Some(Problem { reason, message }) = problem {

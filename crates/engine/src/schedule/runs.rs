@@ -11,7 +11,7 @@ use soak_api::{
 use soak_plan::ObjectEventType;
 
 /// Returns the key by which runs are sorted: the scheduled time, or the creation time of triggered runs.
-fn sort_key(run: &RunObservation) -> (DateTime<Utc>, &str) {
+pub(super) fn sort_key(run: &RunObservation) -> (DateTime<Utc>, &str) {
     (run.scheduled_at.unwrap_or(run.created_at), &run.name)
 }
 
@@ -89,7 +89,12 @@ impl ScheduleMachine<'_> {
                 .filter(|run| run.phase.is_final() && !run.deleting && *baseline != run.name);
             let mut matching: Vec<&RunObservation> = finished.filter(|run| run.history == history).collect();
             matching.sort_by_key(|run| std::cmp::Reverse(sort_key(run)));
-            for run in matching.into_iter().skip(usize::try_from(limit).unwrap_or(usize::MAX)) {
+            let old = matching.into_iter().skip(usize::try_from(limit).unwrap_or(usize::MAX));
+            let old: Vec<&RunObservation> = old.filter(|run| !self.must_keep(run)).collect();
+            if history == History::Successful {
+                self.expire(&old);
+            }
+            for run in old {
                 self.effects.push(ScheduleEffect::Delete { name: run.name.clone(), uid: run.uid.clone() });
             }
         }

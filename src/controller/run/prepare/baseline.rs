@@ -1,16 +1,18 @@
-//! Reads the summaries of the earlier runs in `criteria.baseline`, with the service account of the run.
+//! Reads the summaries of the earlier runs in `criteria.baseline`, with the service account of the run. For runs that the history limit
+//! has deleted, the history of their schedule stands in.
 
+use chrono::{DateTime, Utc};
 use kube::{Api, Client, ResourceExt, api::ListParams};
 
 use crate::controller::run::{
     context::{self, TaskContext, run_identity},
-    results::records,
+    results::{history, records},
 };
 use soak_api::{
-    Reason, SoakRun,
+    Reason, SoakRun, SoakSchedule,
     checkpoint::BaselineData,
     names::label,
-    records::{Environment, RunRef},
+    records::{Environment, HistoryEntry, RunRef},
     spec::criteria::Baseline,
 };
 use soak_engine::baseline;
@@ -23,6 +25,8 @@ use soak_store::StoreError;
 const MAX_LISTED: usize = 1_000;
 /// Maximum number of runs of a schedule that are read, newest first. A schedule keeps up to 200 failed runs.
 const MAX_READ: usize = 220;
+/// Cure for a baseline that is lost.
+const RESET: &str = "to start a new baseline, delete the earlier runs or use `kubectl soak reset-baseline`";
 
 /// Reason why an earlier run is not part of the baseline.
 enum Problem {
@@ -85,6 +89,22 @@ async fn try_load(task_ctx: &TaskContext, spec: &Baseline) -> Result<BaselineDat
     Ok(loader.data)
 }
 
+/// Other run of the same schedule.
+struct Candidate {
+    created_at: DateTime<Utc>,
+    name: String,
+    uid: String,
+    source: Source,
+}
+
+enum Source {
+    Run {
+        is_older: bool,
+    },
+    /// The history limit has deleted the run.
+    Entry(Box<HistoryEntry>),
+}
+
 struct Loader<'a> {
     task_ctx: &'a TaskContext,
     client: Client,
@@ -98,9 +118,16 @@ impl Loader<'_> {
     async fn add_last_runs(&mut self, count: usize) -> Result<(), Problem> {
         let namespace = self.task_ctx.run.namespace().unwrap_or_default();
         let mut unfinished = None;
-        for (name, is_older) in fair::run_for_namespace(namespace.clone(), self.list_schedule()).await? {
+        let (candidates, lost) = fair::run_for_namespace(namespace.clone(), Box::pin(self.find_candidates())).await?;
+        for Candidate { name, source, .. } in candidates {
             let add = async {
-                let Some(mut run) = self.runs.get_opt(&name).await? else { return Ok(()) };
+                let is_older = match source {
+                    Source::Run { is_older } => is_older,
+                    Source::Entry(entry) => return self.add_entry(&entry),
+                };
+                // The history limit may just have deleted the run, so that the next attempt finds its entry.
+                let deleted = || Problem::Temporary(format!("run {name} was just deleted"));
+                let mut run = self.runs.get_opt(&name).await?.ok_or_else(deleted)?;
                 let status = run.status.get_or_insert_default();
                 if baseline::may_start_baseline(status, is_older) {
                     unfinished = Some(name.clone());
@@ -109,7 +136,7 @@ impl Loader<'_> {
             };
             match fair::run_for_namespace(namespace.clone(), Box::pin(add)).await {
                 Err(Problem::Lost(problem)) if self.data.rejection.is_none() => {
-                    self.data.rejection = Some(format!("{problem}; to start a new baseline, delete that run"));
+                    self.data.rejection = Some(format!("{problem}; {RESET}"));
                     self.data.is_lost = true;
                 }
                 Err(Problem::Lost(problem) | Problem::Unusable(problem)) => {
@@ -122,15 +149,49 @@ impl Loader<'_> {
             }
         }
         // This affects only the checks whose metric no earlier run has measured.
-        if let Some(name) = unfinished.filter(|_| !self.data.is_lost) {
-            self.data.rejection = Some(format!("run {name} had not finished when this run read its baseline"));
+        let unfinished = unfinished.map(|name| format!("run {name} had not finished when this run read its baseline"));
+        if let Some(problem) = unfinished.or(lost).filter(|_| !self.data.is_lost) {
+            self.data.rejection = Some(problem);
             self.data.is_lost = true;
         }
         Ok(())
     }
 
-    /// Returns the names of the other runs of the schedule, newest first, and whether each is older than this run.
-    async fn list_schedule(&self) -> Result<Vec<(String, bool)>, Problem> {
+    /// Returns the other runs of the schedule since the last reset, newest first, and a message if a part of their history is lost.
+    async fn find_candidates(&self) -> Result<(Vec<Candidate>, Option<String>), Problem> {
+        // The status of the schedule names a run before it is deleted, so no run can be missing in both.
+        let mut candidates = self.list_schedule().await?;
+        let if_expired = |schedule: &SoakSchedule, entry: HistoryEntry| {
+            schedule.status.as_ref()?.history.expired_runs.contains(&entry.run.uid).then_some(entry)
+        };
+        let mut lost = None;
+        if let Some(history) = history::read(&self.task_ctx.ctx, &self.task_ctx.run, if_expired).await? {
+            let since = history.schedule.baseline_since().map_err(Problem::Unusable)?;
+            for entry in history.entries {
+                if candidates.iter().all(|it| it.uid != entry.run.uid) {
+                    let RunRef { name, uid, .. } = entry.run.clone();
+                    candidates.push(Candidate {
+                        created_at: entry.created_at,
+                        name,
+                        uid,
+                        source: Source::Entry(entry.into()),
+                    });
+                }
+            }
+            candidates.retain(|it| Some(it.created_at) >= since);
+            lost = history
+                .lost
+                .iter()
+                .rfind(|page| Some(page.until) >= since)
+                .map(|page| format!("the history in ConfigMap {} was deleted or modified; {RESET}", page.name));
+        }
+        candidates.sort_by(|one, other| (other.created_at, &other.name).cmp(&(one.created_at, &one.name)));
+        candidates.truncate(MAX_READ);
+        Ok((candidates, lost))
+    }
+
+    /// Returns the other runs of the schedule that exist.
+    async fn list_schedule(&self) -> Result<Vec<Candidate>, Problem> {
         // The cache contains no labels.
         let own = self.runs.get_metadata(&self.task_ctx.run.name_any()).await?;
         let schedule = own.labels().get(label::SCHEDULE).ok_or_else(|| {
@@ -139,12 +200,26 @@ impl Loader<'_> {
         let selector = ListParams::default().labels(&format!("{}={schedule}", label::SCHEDULE));
         let (mut pages, mut runs) = (Pages::new(&self.runs, selector, MAX_LISTED), Vec::new());
         while let Some(page) = pages.next_metadata().await? {
-            let others = page.iter().filter(|run| run.uid() != own.uid());
-            runs.extend(others.map(|run| (run.creation_timestamp(), run.name_any())));
+            runs.extend(page.iter().filter(|run| run.uid() != own.uid()).map(|run| {
+                let is_older = (run.creation_timestamp(), run.name_any()) < (own.creation_timestamp(), own.name_any());
+                let created_at = run.creation_timestamp().and_then(|at| DateTime::from_timestamp(at.0.as_second(), 0));
+                Candidate {
+                    created_at: created_at.unwrap_or_default(),
+                    name: run.name_any(),
+                    uid: run.uid().unwrap_or_default(),
+                    source: Source::Run { is_older },
+                }
+            }));
         }
-        runs.sort();
-        let own = (own.creation_timestamp(), own.name_any());
-        Ok(runs.iter().rev().take(MAX_READ).map(|run| (run.1.clone(), *run < own)).collect())
+        Ok(runs)
+    }
+
+    fn add_entry(&mut self, entry: &HistoryEntry) -> Result<(), Problem> {
+        if entry.environment.is_none() {
+            return Err(Problem::Lost(format!("the history has no summary of run {}", entry.run.name)));
+        }
+        baseline::add(&self.task_ctx.plan, &self.environment, &entry.to_summary(), &mut self.data)
+            .map_err(Problem::Unusable)
     }
 
     async fn add_run(&mut self, run: SoakRun) -> Result<(), Problem> {

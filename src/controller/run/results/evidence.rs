@@ -1,9 +1,9 @@
 //! Evidence from the system under test for a record, without the values of Secrets.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use chrono::{DateTime, SubsecRound, Utc};
-use kube::Api;
+use kube::{Api, Client};
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -13,7 +13,7 @@ use crate::controller::run::{
 };
 use soak_actions::evidence::{MAX_EVENTS, MAX_PODS, SystemPods};
 use soak_api::{
-    records::{EvidenceRecord, MonitorRecord},
+    records::{EvidenceRecord, MAX_IMAGES, MonitorRecord},
     spec::{evidence::PodSelection, selector},
     text,
 };
@@ -65,6 +65,51 @@ pub(super) async fn collect(
     Some(record)
 }
 
+/// Returns the images of the selected pods. An incomplete list would look like a change, so any error leaves it empty.
+pub(super) async fn images(task_ctx: &TaskContext) -> Vec<String> {
+    let list = async {
+        let mut images = BTreeSet::new();
+        if !task_ctx.plan.evidence.is_empty() {
+            memory::reserve(MEMORY).await.ok()?;
+        }
+        for (_, selection) in &task_ctx.plan.evidence {
+            images.extend(select(task_ctx, selection).await.ok()?.pods.images());
+        }
+        Some(images.into_iter().take(MAX_IMAGES).collect())
+    };
+    timeout(TIMEOUT, Box::pin(list)).await.ok().flatten().unwrap_or_default()
+}
+
+/// Pods of a selection, with their place.
+struct Selected {
+    pods: SystemPods,
+    /// Client of the run's service account.
+    client: Client,
+    cluster_name: String,
+    namespace: String,
+}
+
+async fn select(task_ctx: &TaskContext, selection: &PodSelection) -> Result<Selected, String> {
+    let TaskContext { ctx, plan, run, .. } = task_ctx;
+    let identity = run_identity(run);
+    let status = run.status.as_ref().ok_or("the run has not started")?;
+    let scope = soak_engine::monitor::scope(plan, run, status.attempt);
+    let rendered = render_json(&json!(selection), &scope).map_err(|error| error.to_string())?;
+    let PodSelection { cluster, namespace, selector } =
+        serde_json::from_value(rendered).map_err(|error| error.to_string())?;
+    let namespace = namespace.filter(|it| !it.is_empty()).unwrap_or_else(|| identity.namespace.clone());
+    if !is_path_segment(&namespace) {
+        return Err("namespace must be a name in Kubernetes".into());
+    }
+    let cluster_name = cluster.map(|name| status.roles.get(&name).cloned().unwrap_or(name)).unwrap_or_default();
+    let clusters = ctx.caches.get(&identity.uid).connections.clusters(&ctx.controller.clusters);
+    let cluster = clusters.get(&cluster_name).map_err(|failure| failure.message)?;
+    let client = cluster.clients.client(&identity.account()).map_err(|error| error.to_string())?;
+    let pods = SystemPods::list(client.clone(), &namespace, &selector::parse(&selector)?).await;
+    let pods = pods.map_err(|failure| format!("failed to list the pods: {failure}"))?;
+    Ok(Selected { pods, client, cluster_name, namespace })
+}
+
 struct Collector<'a> {
     task_ctx: &'a TaskContext,
     since: DateTime<Utc>,
@@ -89,23 +134,8 @@ impl Collector<'_> {
     }
 
     async fn add(&mut self, selection: &PodSelection, limit: usize) -> Result<(), String> {
-        let TaskContext { ctx, plan, run, .. } = self.task_ctx;
-        let (identity, Some(status)) = (run_identity(run), &run.status) else { return Ok(()) };
-        let scope = soak_engine::monitor::scope(plan, run, status.attempt);
-        let rendered = render_json(&json!(selection), &scope).map_err(|error| error.to_string())?;
-        let PodSelection { cluster, namespace, selector } =
-            serde_json::from_value(rendered).map_err(|error| error.to_string())?;
-        let namespace = namespace.filter(|it| !it.is_empty()).unwrap_or_else(|| identity.namespace.clone());
-        if !is_path_segment(&namespace) {
-            return Err("namespace must be a name in Kubernetes".into());
-        }
-        let cluster_name = cluster.map(|name| status.roles.get(&name).cloned().unwrap_or(name)).unwrap_or_default();
-        let clusters = ctx.caches.get(&identity.uid).connections.clusters(&ctx.controller.clusters);
-        let cluster = clusters.get(&cluster_name).map_err(|failure| failure.message)?;
-        let client = cluster.clients.client(&identity.account()).map_err(|error| error.to_string())?;
-        let pods = SystemPods::list(client.clone(), &namespace, &selector::parse(&selector)?).await;
-        let pods = pods.map_err(|failure| format!("failed to list the pods: {failure}"))?;
-
+        let (ctx, identity) = (&self.task_ctx.ctx, run_identity(&self.task_ctx.run));
+        let Selected { pods, client, cluster_name, namespace } = select(self.task_ctx, selection).await?;
         let names: Vec<String> = pods.secret_names().into_iter().take(MAX_SECRETS).collect();
         let redactor =
             redaction::load_other(ctx, &identity.namespace, &Api::namespaced(client, &namespace), &names).await;

@@ -4,6 +4,7 @@
 
 pub(crate) mod definitions;
 mod evidence;
+pub(crate) mod history;
 mod inspectors;
 pub(crate) mod logs;
 pub(crate) mod provenance;

@@ -7,7 +7,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::{
-    evidence, inspectors, provenance,
+    evidence, history, inspectors, provenance,
     records::{
         comparable_environment, limit_step_files, monitor_observations, object_store, run_ref, storage_failure,
         task_result,
@@ -48,7 +48,7 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
     Box::pin(inspectors::stop(task_ctx, &status)).await;
     let since = status.recent_cycles.last().map(|cycle| cycle.started_at).or(status.started_at).unwrap_or(finished_at);
     let evidence = evidence::collect(task_ctx, phase == checkpoint::RunPhase::Failed, since, &mut monitors).await;
-    let record = SummaryRecord {
+    let mut record = SummaryRecord {
         verdict: Verdict { phase, reason, message, cause: status.cause() },
         finished_at: Some(finished_at),
         seconds: status.started_at.map(|started| (finished_at - started).as_seconds_f64().max(0.0)),
@@ -70,6 +70,11 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
         environment: comparable_environment(task_ctx).await,
         ..partial
     };
+    if let Some(owner) = history::Owner::of(&task_ctx.run) {
+        record.schedule = Some(owner.name.to_owned());
+        record.images = evidence::images(task_ctx).await;
+        record.recurrence = history::find_recurrence(&task_ctx.ctx, &task_ctx.run, &record).await;
+    }
     let limit = SUMMARY_TIMEOUT + Duration::from_secs(record.cycles.completed.into());
     let timed_out = |_| Err(StoreError::Transient(format!("failed to store the summary within {} s", limit.as_secs())));
     let observation = match timeout(limit, store_summary_record(task_ctx, &record)).await.unwrap_or_else(timed_out) {

@@ -2,11 +2,13 @@
 
 mod cases;
 mod deadlines;
+mod history;
 mod properties;
 
 use serde_json::{Value, json};
 
 use super::*;
+use soak_api::{records::RunRef, spec::soakschedule::HistoryPage};
 
 fn at(text: &str) -> DateTime<Utc> {
     format!("2026-11-{text}Z").parse().unwrap()
@@ -29,6 +31,8 @@ struct World {
     events: Vec<(ObjectEventType, String, String)>,
     /// Error of the API server for new runs.
     creation_error: Option<Problem>,
+    /// Names of the runs in each ConfigMap of the history.
+    pages: std::collections::BTreeMap<String, Vec<String>>,
 }
 
 impl World {
@@ -50,6 +54,7 @@ impl World {
             deleted_runs: Vec::new(),
             events: Vec::new(),
             creation_error: None,
+            pages: std::collections::BTreeMap::new(),
         };
         world.reconcile();
         world
@@ -70,6 +75,7 @@ impl World {
         assert!(serde_json::to_string(&status).unwrap().len() < 16_384, "the size of the status is limited");
         self.schedule.status = Some(status);
         self.wake_at = wake_at;
+        self.observation.stored_entry = None;
         for effect in &effects {
             match effect {
                 ScheduleEffect::EmitEvent(event) => {
@@ -97,9 +103,36 @@ impl World {
                     self.observation.runs.retain(|run| run.name != name);
                     self.deleted_runs.push(name);
                 }
+                ScheduleEffect::Remember { name, uid } => self.remember(name, uid),
+                ScheduleEffect::DeleteUnlistedPages => {
+                    let listed = self.status().history.pages.clone();
+                    self.pages.retain(|name, _| listed.iter().any(|page| page.name == *name));
+                }
                 ScheduleEffect::Validate | ScheduleEffect::EmitEvent(_) => {}
             }
         }
+    }
+
+    /// Stores the first entry of a decision, in pages of 25 runs.
+    fn remember(&mut self, name: String, uid: String) {
+        if self.observation.stored_entry.is_some()
+            || self.observation.history_error.is_some()
+            || !self.run_is_final(&name)
+        {
+            return;
+        }
+        let replaces = self.status().history.pages.last().filter(|page| page.runs < 25).map(|page| page.name.clone());
+        let mut runs = replaces.as_ref().map(|name| self.pages[name].clone()).unwrap_or_default();
+        runs.push(name.clone());
+        let run = RunRef { attempt: self.run(&name).attempt, name, uid, ..RunRef::default() };
+        let page = HistoryPage {
+            name: format!("page-{}-{}", run.name, run.attempt),
+            digest: String::new(),
+            runs: runs.len().try_into().unwrap(),
+            until: self.now,
+        };
+        self.pages.insert(page.name.clone(), runs);
+        self.observation.stored_entry = Some(StoredEntry { run, page, replaces });
     }
 
     fn create_run(&mut self, name: &str, scheduled_at: Option<DateTime<Utc>>) {
@@ -109,6 +142,7 @@ impl World {
         self.observation.runs.push(RunObservation {
             name: name.to_owned(),
             uid: format!("uid-{name}"),
+            attempt: 1,
             phase: RunPhase::Pending,
             created_at: self.now,
             finished_at: None,
@@ -121,17 +155,18 @@ impl World {
 
     /// Makes decisions and performs their effects until nothing changes.
     fn reconcile(&mut self) {
-        for _ in 0..8 {
+        for _ in 0..256 {
             let before =
                 (self.schedule.status.clone(), self.observation.runs.clone(), self.observation.creation_error.clone());
             let effects = self.decide();
             self.perform(effects);
-            if before
-                == (
-                    self.schedule.status.clone(),
-                    self.observation.runs.clone(),
-                    self.observation.creation_error.clone(),
-                )
+            if self.observation.stored_entry.is_none()
+                && before
+                    == (
+                        self.schedule.status.clone(),
+                        self.observation.runs.clone(),
+                        self.observation.creation_error.clone(),
+                    )
             {
                 return;
             }

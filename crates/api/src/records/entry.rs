@@ -1,0 +1,184 @@
+//! Entry in the history of a schedule. It outlives its run.
+
+use chrono::{DateTime, Utc};
+use serde::{Deserialize, Serialize};
+
+use super::{Environment, MetricSummary, RunRef, SuccessRate, SummaryRecord, Verdict, text::json};
+use crate::{
+    ObjectStore, Reason,
+    checkpoint::{Cause, CheckResult, CycleCounts, RunPhase},
+    text,
+};
+
+/// Maximum length of an entry in bytes.
+pub const MAX_ENTRY_BYTES: usize = 64 << 10;
+/// Maximum length of a message in bytes.
+const MAX_MESSAGE: usize = 600;
+
+/// Compact form of a finished run. Fields can be added, but not changed or removed.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct HistoryEntry {
+    /// Run attempt that has finished.
+    pub run: RunRef,
+    /// Time at which the run was created. It orders the history.
+    pub created_at: DateTime<Utc>,
+    /// Time at which the run attempt started. Unset if it ended before its first step.
+    pub started_at: Option<DateTime<Utc>>,
+    /// Time at which the run attempt finished.
+    pub finished_at: Option<DateTime<Utc>>,
+    /// Verdict of the run.
+    pub verdict: Verdict,
+    /// Number of cycles by outcome.
+    pub cycles: CycleCounts,
+    /// Share of successful cycles.
+    pub success_rate: Option<SuccessRate>,
+    /// Results of checks and coverage conditions.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub checks: Vec<CheckResult>,
+    /// Statistics of the metrics, without their course within the run.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub metrics: Vec<MetricSummary>,
+    /// Parameters and versions. Unset if the run has no summary.
+    pub environment: Option<Environment>,
+    /// Images of the system under test. Empty if they are unknown.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<String>,
+    /// Place of the records. Unset for ConfigMaps, which are deleted with the run.
+    pub object_store: Option<ObjectStore>,
+}
+
+/// Identity of a failure over several runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailureKind<'a> {
+    /// A part of the run is the cause.
+    Part(&'a Cause),
+    /// No single part of the run is the cause.
+    Reason(&'a Reason),
+}
+
+impl From<&SummaryRecord> for HistoryEntry {
+    fn from(summary: &SummaryRecord) -> Self {
+        let compact = |check: &CheckResult| {
+            let mut check = check.clone();
+            check.status.message = text::cut(&check.status.message, MAX_MESSAGE);
+            check.evidence.periods.clear();
+            check
+        };
+        let message = text::cut(&text::without_colors(&summary.verdict.message), MAX_MESSAGE);
+        Self {
+            run: summary.run.clone(),
+            created_at: summary.started_at.unwrap_or_default(),
+            started_at: summary.started_at,
+            finished_at: summary.finished_at,
+            verdict: Verdict { message, ..summary.verdict.clone() },
+            cycles: summary.cycles.clone(),
+            success_rate: summary.success_rate,
+            checks: summary.checks.iter().map(compact).collect(),
+            metrics: summary.metrics.iter().map(|metric| MetricSummary { series: None, ..metric.clone() }).collect(),
+            environment: Some(summary.environment.clone()).filter(|it| *it != Environment::default()),
+            images: summary.tested_images(),
+            object_store: None,
+        }
+    }
+}
+
+impl HistoryEntry {
+    /// Returns the parts of the summary that trends and baselines need.
+    pub fn to_summary(&self) -> SummaryRecord {
+        SummaryRecord {
+            run: self.run.clone(),
+            verdict: self.verdict.clone(),
+            started_at: Some(self.started_at.unwrap_or(self.created_at)),
+            finished_at: self.finished_at,
+            cycles: self.cycles.clone(),
+            success_rate: self.success_rate,
+            metrics: self.metrics.clone(),
+            checks: self.checks.clone(),
+            environment: self.environment.clone().unwrap_or_default(),
+            images: self.images.clone(),
+            ..SummaryRecord::default()
+        }
+    }
+
+    /// Returns one line of JSON with at most [`MAX_ENTRY_BYTES`]. A longer entry first loses the metrics that no check reads.
+    pub fn into_line(mut self) -> String {
+        self.metrics.retain(MetricSummary::is_finite);
+        loop {
+            let line = json(&self);
+            if line.len() < MAX_ENTRY_BYTES || !self.drop_detail() {
+                return line + "\n";
+            }
+        }
+    }
+
+    /// Removes the least important detail. Returns whether there was one.
+    fn drop_detail(&mut self) -> bool {
+        let is_checked = |metric: &MetricSummary| self.checks.iter().any(|it| it.evidence.metric == metric.name);
+        if let Some(index) = self.metrics.iter().rposition(|metric| !is_checked(metric)) {
+            self.metrics.remove(index);
+            return true;
+        }
+        if self.environment.as_ref().is_some_and(|it| json(it).len() > MAX_ENTRY_BYTES / 2) {
+            self.environment = None;
+            return true;
+        }
+        self.images.pop().is_some() || self.metrics.pop().is_some() || self.checks.pop().is_some()
+    }
+
+    /// Returns whether the run has tested the system, and has succeeded.
+    pub fn is_success(&self) -> bool {
+        self.verdict.phase == RunPhase::Succeeded && self.verdict.reason != Reason::DryRunSucceeded
+    }
+
+    /// Returns the kind of the failure, or `None` unless the run has failed.
+    pub fn failure(&self) -> Option<FailureKind<'_>> {
+        (self.verdict.phase == RunPhase::Failed).then_some(match &self.verdict.cause {
+            Cause::Other => FailureKind::Reason(&self.verdict.reason),
+            cause => FailureKind::Part(cause),
+        })
+    }
+
+    /// Returns the sentence that explains the verdict, without a period.
+    pub fn sentence(&self) -> String {
+        let is_cause =
+            |it: &&CheckResult| matches!(&self.verdict.cause, Cause::Check { check } if *check == it.status.name);
+        let mut sentence = match self.checks.iter().find(is_cause) {
+            Some(CheckResult { status, .. }) => format!("check {} failed: {}", status.name, status.message),
+            None => self.verdict.message.clone(),
+        };
+        if let Some(first) = sentence.get_mut(..1) {
+            first.make_ascii_uppercase();
+        }
+        sentence.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        checkpoint::{CheckStatus, Evidence, Outcome},
+        records::samples,
+    };
+
+    #[test]
+    fn long_entry_keeps_checked_metrics_and_parameters() {
+        let mut summary = samples::summary();
+        let metric = |index| MetricSummary { name: format!("steps.s.outputs.o{index}"), ..MetricSummary::default() };
+        summary.metrics.extend((0..600).map(metric));
+        summary.checks.push(CheckResult {
+            status: CheckStatus { name: "last".into(), outcome: Outcome::Succeeded, message: String::new() },
+            evidence: Evidence { metric: metric(599).name, ..Evidence::default() },
+        });
+        let line = HistoryEntry::from(&summary).into_line();
+        assert!(line.len() <= MAX_ENTRY_BYTES && line.lines().count() == 1);
+        let read = serde_json::from_str::<HistoryEntry>(&line).unwrap().to_summary();
+        assert_eq!((read.metrics.first(), read.metrics.last()), (summary.metrics.first(), summary.metrics.last()));
+        assert_eq!(
+            (read.verdict, read.checks, read.environment),
+            (summary.verdict, summary.checks, summary.environment)
+        );
+    }
+}
