@@ -305,7 +305,7 @@ impl Cluster {
 
     /// Reads from the object store of a run, with the credentials of its Secret. If the user may not read the Secret, the credentials
     /// come from the environment.
-    async fn read_store<T>(
+    pub(crate) async fn read_store<T>(
         &self,
         spec: &ObjectStore,
         read: impl AsyncFnOnce(ObjectStoreClient) -> Result<T, StoreError>,
@@ -358,7 +358,7 @@ impl Cluster {
 }
 
 /// Returns how users pass their login to the plugin for the cloud of an object store.
-fn login_remedy(url: &str) -> Option<&'static str> {
+pub(crate) fn login_remedy(url: &str) -> Option<&'static str> {
     match url.split_once("://")?.0 {
         "s3" => Some("run `eval \"$(aws configure export-credentials --format env)\"`"),
         "az" => Some("after `az login`, set AZURE_USE_AZURE_CLI=true"),
@@ -394,7 +394,7 @@ fn store_client() -> Result<TenantClient, StoreError> {
 }
 
 /// Returns the directory with the contents of `file:` URLs, from the same variable as the operator.
-fn volume_path() -> Option<PathBuf> {
+pub(crate) fn volume_path() -> Option<PathBuf> {
     const OPTION: &str = "--results-volume-path";
     let (new, old) = (renames::variable(OPTION), renames::variable(renames::old_name(OPERATOR.options, OPTION)?));
     let deprecated =

@@ -3,6 +3,7 @@
 //! This crate may use `soak-plan`, `soak-store`, `soak-net` and `soak-load`, but neither the engine nor the actions.
 
 mod access;
+mod archive;
 mod cluster;
 pub mod commands;
 mod error;

@@ -50,6 +50,8 @@ pub(crate) struct ClusterOptions {
 pub(super) enum Command {
     #[command(flatten)]
     Cluster(ClusterCommand),
+    #[command(flatten)]
+    Results(ResultCommand),
     /// Validate manifests of soak.dev without a cluster. To also check permissions and other objects, create the run with `dryRun: true`.
     Validate {
         /// YAML or JSON files, directories with such files, or - for standard input.
@@ -143,9 +145,6 @@ pub(super) enum ClusterCommand {
         #[arg(long, value_name = "DIR")]
         report: Option<PathBuf>,
     },
-    /// Print the logs of steps. While a run is active, these are the logs of its running pods. Afterwards, they come from the records, together
-    /// with the logs, events and states of the pods in `spec.evidence`.
-    Logs(LogOptions),
     /// List the Kubernetes events of a run, and of its pods and injections, or print its run log.
     Events {
         /// Name of the run.
@@ -203,61 +202,11 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         wait: WaitOptions,
     },
-    /// Write a report on a run as HTML, Markdown, JSON, JUnit and CTRF.
-    Report {
-        /// Name of the run, or soaksearch/NAME for a search.
-        #[arg(value_parser = parse_run)]
-        run: String,
-        #[command(flatten)]
-        baseline: Baseline,
-        /// Run attempt to read. Defaults to the latest.
-        #[arg(long)]
-        attempt: Option<u32>,
-        /// Directory for the files. It is created if it does not exist.
-        #[arg(short, long, value_name = "DIR", default_value = "soak-report", value_parser = parse_directory)]
-        output: PathBuf,
-        /// Exit with code 1 unless the run has finished and succeeded.
-        #[arg(long)]
-        exit_code: bool,
-    },
-    /// List the stored cycles of a run.
-    Cycles {
-        /// Name of the run.
-        #[arg(value_parser = parse_run)]
-        run: String,
-        /// Run attempt to read. Defaults to the latest.
-        #[arg(long)]
-        attempt: Option<u32>,
-        /// Format of the complete records. By default, a table is printed.
-        #[arg(short, long, value_enum, value_name = "FORMAT")]
-        output: Option<DataFormat>,
-    },
-    /// Compare the metrics of two runs.
-    Compare {
-        /// Name of the earlier run, or NAMESPACE/NAME for a run in another namespace.
-        #[arg(value_parser = parse_run)]
-        before: String,
-        /// Name of the later run, or NAMESPACE/NAME.
-        #[arg(value_parser = parse_run)]
-        after: String,
-        /// Print JSON instead of a table.
-        #[arg(long)]
-        json: bool,
-        /// Exit with code 1 if a duration has increased.
-        #[arg(long)]
-        exit_code: bool,
-    },
-    /// Find the run in which a metric changed.
-    Trend {
-        /// Names of the runs. Required unless a selector is given.
-        #[arg(required_unless_present = "selector", value_parser = parse_run)]
-        runs: Vec<String>,
-        /// Label selector of the runs.
-        #[arg(short = 'l', long, conflicts_with = "runs")]
-        selector: Option<String>,
-        /// Print JSON instead of a table.
-        #[arg(long)]
-        json: bool,
+    /// Start a new baseline for a schedule: `baseline.lastRuns` ignores all runs until now. They stay in the history.
+    ResetBaseline {
+        /// Name of the schedule.
+        #[arg(value_parser = parse_schedule)]
+        schedule: String,
     },
     /// Print the manifest of a run that repeats one step with its recorded inputs. To start it, pipe it to `kubectl create -f -`.
     Reproduce {
@@ -280,6 +229,123 @@ pub(super) enum ClusterCommand {
     /// Print internal data for troubleshooting.
     #[command(subcommand)]
     Debug(DebugCommand),
+}
+
+/// Commands that read results.
+#[derive(Debug, Subcommand)]
+pub(super) enum ResultCommand {
+    /// Print the logs of steps. While a run is active, these are the logs of its running pods. Afterwards, they come from the records, together
+    /// with the logs, events and states of the pods in `spec.evidence`.
+    Logs(LogOptions),
+    /// Write a report on a run as HTML, Markdown, JSON, JUnit and CTRF.
+    Report(ReportOptions),
+    /// List the stored cycles of a run.
+    Cycles {
+        /// Name of the run.
+        #[arg(value_parser = parse_run)]
+        run: String,
+        /// Run attempt to read. Defaults to the latest.
+        #[arg(long)]
+        attempt: Option<u32>,
+        /// Format of the complete records. By default, a table is printed.
+        #[arg(short, long, value_enum, value_name = "FORMAT")]
+        output: Option<DataFormat>,
+        #[command(flatten)]
+        place: Place,
+    },
+    /// Compare the metrics of two runs.
+    Compare {
+        /// Name of the earlier run, or NAMESPACE/NAME for a run in another namespace.
+        #[arg(value_parser = parse_run)]
+        before: String,
+        /// Name of the later run, or NAMESPACE/NAME.
+        #[arg(value_parser = parse_run)]
+        after: String,
+        /// Print JSON instead of a table.
+        #[arg(long)]
+        json: bool,
+        /// Exit with code 1 if a duration has increased.
+        #[arg(long)]
+        exit_code: bool,
+        #[command(flatten)]
+        place: Place,
+    },
+    /// Find the run in which a metric changed.
+    Trend {
+        /// Names of the runs. Required unless a selector is given.
+        #[arg(required_unless_present = "selector", value_parser = parse_run)]
+        runs: Vec<String>,
+        /// Label selector of the runs. With soak.dev/schedule=NAME, the history of the schedule adds the runs that were deleted.
+        #[arg(short = 'l', long, conflicts_with = "runs")]
+        selector: Option<String>,
+        /// Print JSON instead of a table.
+        #[arg(long)]
+        json: bool,
+        #[command(flatten)]
+        place: Place,
+    },
+    /// List the finished runs of a schedule, also deleted ones, or write a static site about them.
+    History(HistoryOptions),
+}
+
+impl ResultCommand {
+    /// Returns the value of `--from`.
+    pub(super) fn url(&self) -> Option<&str> {
+        match self {
+            Self::Logs(LogOptions { place, .. })
+            | Self::Report(ReportOptions { place, .. })
+            | Self::History(HistoryOptions { place, .. })
+            | Self::Cycles { place, .. }
+            | Self::Compare { place, .. }
+            | Self::Trend { place, .. } => place.from.as_deref(),
+        }
+    }
+}
+
+/// Place of results outside of a cluster.
+#[derive(Debug, Default, Args)]
+pub(super) struct Place {
+    /// Place from which the results are read instead of a cluster: the URL in `spec.results.objectStore`, or a directory with a copy. The
+    /// credentials come from the environment.
+    #[arg(long, value_name = "URL")]
+    from: Option<String>,
+}
+
+/// Options of `report`.
+#[derive(Debug, Args)]
+pub(super) struct ReportOptions {
+    /// Name of the run, or soaksearch/NAME for a search.
+    #[arg(value_parser = parse_run)]
+    pub(super) run: String,
+    #[command(flatten)]
+    pub(super) baseline: Baseline,
+    /// Run attempt to read. Defaults to the latest.
+    #[arg(long)]
+    pub(super) attempt: Option<u32>,
+    /// Directory for the files. It is created if it does not exist.
+    #[arg(short, long, value_name = "DIR", default_value = "soak-report", value_parser = parse_directory)]
+    pub(super) output: PathBuf,
+    /// Exit with code 1 unless the run has finished and succeeded.
+    #[arg(long)]
+    pub(super) exit_code: bool,
+    #[command(flatten)]
+    place: Place,
+}
+
+/// Options of `history`.
+#[derive(Debug, Args)]
+pub(super) struct HistoryOptions {
+    /// Name of the schedule.
+    #[arg(value_parser = parse_schedule)]
+    pub(super) schedule: String,
+    /// Directory for a static site with the reports that still exist. Reports that are already in it are kept.
+    #[arg(short, long, value_name = "DIR", value_parser = parse_directory)]
+    pub(super) output: Option<PathBuf>,
+    /// Print JSON instead of a table.
+    #[arg(long, conflicts_with = "output")]
+    pub(super) json: bool,
+    #[command(flatten)]
+    place: Place,
 }
 
 /// Options of `init`.
@@ -317,7 +383,7 @@ pub(super) struct LogOptions {
     /// Name of a step or a phase, or a step as PHASE/STEP or PHASE/GROUP/MEMBER. Defaults to all steps.
     pub(super) step: Option<String>,
     /// Print new lines until the run has finished.
-    #[arg(short, long, conflicts_with_all = ["failed", "cycle", "attempt"])]
+    #[arg(short, long, conflicts_with_all = ["failed", "cycle", "attempt", "from"])]
     pub(super) follow: bool,
     /// Print the recorded logs of failed steps, and the evidence of all failures.
     #[arg(long)]
@@ -331,6 +397,8 @@ pub(super) struct LogOptions {
     /// Maximum number of existing lines to print for each step. Defaults to all.
     #[arg(long, value_name = "N")]
     pub(super) tail: Option<u32>,
+    #[command(flatten)]
+    pub(super) place: Place,
 }
 
 /// Options of commands that start a run.
@@ -379,6 +447,18 @@ pub(super) struct Baseline {
 fn parse_run(text: &str) -> Result<String, Infallible> {
     let is_run = |kind| ["soakrun", "soakruns", "soakrun.soak.dev", "soakruns.soak.dev"].contains(&kind);
     Ok(text.split_once('/').filter(|(kind, _)| is_run(*kind)).map_or(text, |(_, name)| name).to_owned())
+}
+
+/// Returns the name in an argument such as `soakschedule/NAME`, or `None` if it names no schedule.
+pub(super) fn schedule_name(text: &str) -> Option<&str> {
+    let kinds = ["ss", "schedule", "soakschedule", "soakschedules", "soakschedule.soak.dev", "soakschedules.soak.dev"];
+    text.split_once('/').filter(|(kind, _)| kinds.contains(kind)).map(|(_, name)| name)
+}
+
+/// Parses the name of a schedule. Also accepts the form that `-o name` prints.
+#[expect(clippy::unnecessary_wraps, reason = "clap defines the signature")]
+fn parse_schedule(text: &str) -> Result<String, Infallible> {
+    Ok(schedule_name(text).unwrap_or(text).to_owned())
 }
 
 /// Parses the directory of a report. In other commands, the same option selects a format.

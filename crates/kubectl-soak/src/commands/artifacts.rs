@@ -5,19 +5,20 @@ use std::{
     path::{Component, Path},
 };
 
-use crate::{cluster::Cluster, error::CliError, output::print::warn, report::Report};
+use super::results::Source;
+use crate::{error::CliError, output::print::warn, report::Report};
 
 const MAX_FILES: usize = 32;
 const MAX_FILE_BYTES: u64 = 4 << 20;
 
 /// Copies the artifacts of the latest failure of each group. A report is useful without them, so errors are only warnings.
-pub(super) async fn copy(cluster: &Cluster, report: &mut Report, output: &Path) {
+pub(super) async fn copy(source: Source<'_>, report: &mut Report, output: &Path) {
     let mut remaining = MAX_FILES;
     for group in report.failures.iter_mut().chain(&mut report.inconclusive_failures) {
         for path in group.artifacts.iter().filter(|path| stays_inside(path)).take(remaining) {
             remaining -= 1;
             let copied = async {
-                let Some(content) = cluster.read_artifact(&report.run, path, MAX_FILE_BYTES).await? else {
+                let Some(content) = source.artifact(&report.run, path, MAX_FILE_BYTES).await? else {
                     return Ok(false);
                 };
                 let path = output.join(path);

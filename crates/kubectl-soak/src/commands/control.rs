@@ -12,6 +12,7 @@ use super::{
     arguments::WaitOptions,
     get,
     records::{read_report_records, records_from_status},
+    results::Source,
     wait,
 };
 use crate::{
@@ -81,10 +82,12 @@ pub(super) async fn wait_for_verdict(
     };
     match (records, report) {
         (Some(records), Some(directory)) if finished.is_ok() => {
-            write_report(cluster, &records, None, &directory).await?;
+            write_report(Source::Cluster(cluster), &records, None, &directory).await?;
         }
         // After a timeout, the report describes the cycles until now.
-        (Some(records), Some(directory)) => _ = write_report(cluster, &records, None, &directory).await,
+        (Some(records), Some(directory)) => {
+            _ = write_report(Source::Cluster(cluster), &records, None, &directory).await;
+        }
         (Some(records), None) => print_cause(&report::create_report(&records, None)),
         (None, _) => {}
     }
@@ -102,13 +105,13 @@ pub(super) fn verdict_code(status: &RunState) -> u8 {
 
 /// Writes the files of a report, and prints their paths. Returns whether the run has succeeded.
 pub(super) async fn write_report(
-    cluster: &Cluster,
+    source: Source<'_>,
     records: &RunRecords,
     baseline: Option<&RunRecords>,
     output: &Path,
 ) -> Result<bool, CliError> {
     let mut report = report::create_report(records, baseline);
-    Box::pin(super::artifacts::copy(cluster, &mut report, output)).await;
+    Box::pin(super::artifacts::copy(source, &mut report, output)).await;
     let files = report::render_files(&report, records, baseline)?;
     write_files(output, files)?;
     write_files(
@@ -135,4 +138,7 @@ pub(super) fn write_files(output: &Path, files: Vec<(impl AsRef<Path>, impl AsRe
 /// Prints the first sentence of a report to standard error, so that scripts still find the progress and the paths on standard output.
 fn print_cause(report: &report::Report) {
     warn(format_args!("{}: {}", report::format::verdict(report), report.cause));
+    if let Some(search) = report.search() {
+        warn(format_args!("To find the first bad value: {search}"));
+    }
 }

@@ -12,7 +12,7 @@ use futures::{AsyncBufReadExt, AsyncReadExt, StreamExt, TryStreamExt, future, st
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, ResourceExt, api::LogParams};
 
-use super::{arguments::LogOptions, read_records};
+use super::{arguments::LogOptions, results::Source as Results};
 use crate::{
     cluster::Cluster,
     error::CliError,
@@ -57,8 +57,7 @@ pub async fn print_logs(cluster: &Cluster, options: &LogOptions) -> Result<ExitC
     if options.follow && !is_finished(&run) {
         Box::pin(follow(cluster, &run, options)).await?;
     } else if options.failed || options.cycle.is_some() || options.attempt.is_some() || pods.is_empty() {
-        let records = read_records(cluster, &options.run, options.attempt).await?;
-        print(&format_recorded(&records, options).map_err(CliError::NoRecords)?)?;
+        print_recorded(Results::Cluster(cluster), options).await?;
     } else {
         let mut lines = stream::iter(pods).flat_map(|pod| read_log(cluster.api(), pod, options));
         while let Some((pod, line)) = lines.next().await {
@@ -66,6 +65,12 @@ pub async fn print_logs(cluster: &Cluster, options: &LogOptions) -> Result<ExitC
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Prints the selected logs from the records.
+pub(super) async fn print_recorded(results: Results<'_>, options: &LogOptions) -> Result<(), CliError> {
+    let records = results.records(&options.run, options.attempt).await?;
+    print(&format_recorded(&records, options).map_err(CliError::NoRecords)?)
 }
 
 fn is_finished(run: &SoakRun) -> bool {
@@ -303,6 +308,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::commands::arguments::Place;
 
     #[test]
     fn recorded_logs_are_selected() {
@@ -326,7 +332,16 @@ mod tests {
         let run = RunRecords { cycles, ..RunRecords::default() };
         let log = |step: Option<&str>, failed, cycle| {
             let (name, step) = (String::new(), step.map(Into::into));
-            let options = LogOptions { run: name, step, follow: false, failed, cycle, attempt: None, tail: None };
+            let options = LogOptions {
+                run: name,
+                step,
+                follow: false,
+                failed,
+                cycle,
+                attempt: None,
+                tail: None,
+                place: Place::default(),
+            };
             format_recorded(&run, &options).unwrap_or_default()
         };
         assert_eq!(log(None, false, None), "==> cycle 3 work/load <==\nline 3\n\n");

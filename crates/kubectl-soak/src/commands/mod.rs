@@ -7,7 +7,6 @@
 
 pub(crate) mod arguments;
 mod artifacts;
-mod compare;
 mod complete;
 mod control;
 mod doctor;
@@ -20,6 +19,8 @@ mod migrate;
 mod rbac;
 mod records;
 mod reproduce;
+mod results;
+mod scheduled_runs;
 mod search;
 mod start;
 pub(crate) mod validate;
@@ -38,8 +39,8 @@ use crate::{
 };
 pub use arguments::Arguments;
 use arguments::{ClusterCommand, ClusterOptions, Command, DebugCommand};
-use control::{control, started, wait_for_verdict, write_report};
-use records::{read_baseline, read_records, read_report_records, read_run};
+use control::{control, started, wait_for_verdict};
+use records::read_run;
 use soak_limits::clock;
 
 /// Exit code for a run that did not finish in time.
@@ -73,6 +74,7 @@ fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
                 None => Box::pin(run_on_cluster(command, &cluster)).await,
             }
         }),
+        Command::Results(command) => runtime()?.block_on(results::run(command, arguments.cluster)),
         Command::Rbac(options) => runtime()?.block_on(rbac::rbac(arguments.cluster, options)),
         Command::Validate { mut files, filename, permissions, output } => {
             files.extend(filename);
@@ -87,21 +89,13 @@ fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
 
 /// Runs a command whose argument names a search. Returns `None` for all other commands.
 async fn run_on_search(command: &ClusterCommand, cluster: &Cluster) -> Option<Result<ExitCode, CliError>> {
-    use ClusterCommand::{Abort, Report, Resume, Suspend, Wait};
+    use ClusterCommand::{Abort, Resume, Suspend, Wait};
     use search::{control, is_search};
     Some(match command {
         Wait { run, timeout, report } if is_search(run) => search::wait(cluster, run, *timeout, report.clone()).await,
         Suspend { run } if is_search(run) => control(cluster, run, json!({"suspend": true}), "suspended").await,
         Resume { run } if is_search(run) => control(cluster, run, json!({"suspend": false}), "resumed").await,
         Abort { run } if is_search(run) => control(cluster, run, json!({"abort": true}), "aborted").await,
-        Report { run, baseline, attempt, .. }
-            if is_search(run) && (baseline.run.is_some() || baseline.selector.is_some() || attempt.is_some()) =>
-        {
-            Err(CliError::InvalidRun("--attempt and the options for a baseline require the name of a run".into()))
-        }
-        Report { run, output, exit_code, .. } if is_search(run) => search::write_report(cluster, run, output)
-            .await
-            .map(|is_good| if *exit_code && !is_good { ExitCode::FAILURE } else { ExitCode::SUCCESS }),
         _ => return None,
     })
 }
@@ -143,7 +137,6 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
         ClusterCommand::Wait { run, timeout, report } => {
             Box::pin(wait_for_verdict(cluster, &run, timeout, report)).await
         }
-        ClusterCommand::Logs(options) => Box::pin(logs::print_logs(cluster, &options)).await,
         ClusterCommand::Events { run, json: true, attempt } => events::print_run_log(cluster, &run, attempt).await,
         ClusterCommand::Events { run, .. } => Box::pin(events::print_events(cluster, &run)).await,
         ClusterCommand::Doctor { run, output } => Box::pin(doctor::doctor(cluster, run.as_deref(), output)).await,
@@ -162,24 +155,7 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
             let name = cluster.trigger(&schedule, name).await?;
             started(cluster, &name, "created", wait).await
         }
-        ClusterCommand::Report { run, baseline, attempt, output, exit_code } => {
-            let baseline = read_baseline(cluster, &run, baseline).await?;
-            let records = read_report_records(cluster, &run, attempt).await?;
-            let has_succeeded = write_report(cluster, &records, baseline.as_ref(), &output).await?;
-            Ok(if exit_code && !has_succeeded { ExitCode::FAILURE } else { ExitCode::SUCCESS })
-        }
-        ClusterCommand::Cycles { run, attempt, output } => {
-            let records = read_records(cluster, &run, attempt).await?;
-            match output {
-                Some(format) => print_data(&records.cycles, format)?,
-                None => print(&crate::output::text::format_cycles(&records))?,
-            }
-            Ok(ExitCode::SUCCESS)
-        }
-        ClusterCommand::Compare { before, after, json, exit_code } => {
-            Box::pin(compare::compare(cluster, before, after, json, exit_code)).await
-        }
-        ClusterCommand::Trend { runs, selector, json } => compare::trend(cluster, runs, selector, json).await,
+        ClusterCommand::ResetBaseline { schedule } => results::history::reset_baseline(cluster, &schedule).await,
         ClusterCommand::Reproduce { run, step, cycle, attempt, output } => {
             print_data(&reproduce_step(cluster, &run, &step, cycle, attempt).await?, output)?;
             Ok(ExitCode::SUCCESS)
@@ -238,7 +214,7 @@ mod tests {
     use std::io::Write;
 
     use super::control::verdict_code;
-    use super::records::final_summary;
+    use super::records::{final_summary, read_records, read_report_records};
     use crate::cluster::ClusterError;
     use crate::output::print::print_to;
     use crate::report;

@@ -1,6 +1,5 @@
 //! Reads the records of runs for the commands that evaluate them.
 
-use super::arguments::Baseline;
 use crate::{
     cluster::Cluster,
     error::CliError,
@@ -24,43 +23,14 @@ fn ignore_missing_records(records: Result<RunRecords, CliError>) -> Result<Optio
     }
 }
 
-/// Returns the summaries of the named runs, or of those that match the selector.
-pub(super) async fn read_summaries(
-    cluster: &Cluster,
-    mut runs: Vec<String>,
-    selector: Option<String>,
-) -> Result<Vec<SummaryRecord>, CliError> {
-    if let Some(selector) = selector {
-        let found = cluster.list_runs(&selector).await?;
-        runs = found.iter().filter_map(|run| run.metadata.name.clone()).collect();
-        if runs.is_empty() {
-            let namespace = cluster.namespace();
-            return Err(CliError::NoRecords(format!(
-                "no run in namespace {namespace} matches the selector {selector}"
-            )));
-        }
-    }
-    // A run that is named twice must not count as two runs.
-    let mut seen = std::collections::HashSet::new();
-    runs.retain(|run| seen.insert(run.clone()));
-    let mut summaries = Vec::new();
-    for run in &runs {
-        summaries.extend(final_summary(read_records(cluster, run, None).await)?);
-    }
-    Ok(summaries)
-}
-
-/// Returns the runs with which a report is compared: one run, or the latest successful runs that match a selector and started before `run`.
+/// Returns the latest successful runs that match a selector and started before `run`, oldest first.
 pub(super) async fn read_baseline(
     cluster: &Cluster,
     run: &str,
-    options: Baseline,
-) -> Result<Option<RunRecords>, CliError> {
-    if let Some(name) = options.run {
-        return Ok(Some(read_records(cluster, &name, None).await?));
-    }
-    let Some(selector) = options.selector else { return Ok(None) };
-    let mut successful = cluster.list_runs(&selector).await?;
+    selector: &str,
+    count: usize,
+) -> Result<Vec<RunRecords>, CliError> {
+    let mut successful = cluster.list_runs(selector).await?;
     let history = |run: &SoakRun| {
         run.status.as_ref().map(|status| History::of(status.phase, &status.reason, status.joins_baseline()))
     };
@@ -71,19 +41,13 @@ pub(super) async fn read_baseline(
     successful.sort_by_key(started_at);
     let mut runs = Vec::new();
     for name in successful.iter().rev().filter_map(|it| it.metadata.name.as_deref()) {
-        if runs.len() == usize::from(options.last) {
+        if runs.len() == count {
             break;
         }
         runs.extend(ignore_missing_records(read_records(cluster, name, None).await)?);
     }
     runs.reverse();
-    let none = || {
-        CliError::NoRecords(format!(
-            "no earlier successful run in namespace {} matches the selector {selector}",
-            cluster.namespace()
-        ))
-    };
-    RunRecords::merge(runs).ok_or_else(none).map(Some)
+    Ok(runs)
 }
 
 fn no_records_error(cluster: &Cluster, name: &str, attempt: u32, status: &RunState) -> CliError {
@@ -111,12 +75,16 @@ pub(super) async fn read_run(
     let attempt = attempt.unwrap_or(status.attempt);
     let records = RunRecords::from_stored(&run_ref, stored, attempt)
         .ok_or_else(|| no_records_error(cluster, name, attempt, &status))?;
+    warn_about_corrupt_records(&records);
+    Ok((run, records))
+}
+
+pub(super) fn warn_about_corrupt_records(records: &RunRecords) {
     for name in &records.corrupt_records {
         warn(format_args!(
             "warning: skipped record {name}, because it was modified after it was stored, belongs to another run or can't be read"
         ));
     }
-    Ok((run, records))
 }
 
 /// Returns the records of one run attempt. While the run is active, the summary is derived from its status.

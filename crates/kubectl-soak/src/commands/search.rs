@@ -16,7 +16,9 @@ use kube::{
 use serde_json::{Value, json};
 
 use super::{
+    arguments::schedule_name,
     control::{FAILED, NO_VERDICT, write_files},
+    scheduled_runs::ScheduledRuns,
     start,
 };
 use crate::{
@@ -37,7 +39,7 @@ const PLURAL: &str = "soaksearches";
 #[derive(Debug, clap::Args)]
 #[command(group(ArgGroup::new("question").args(["first_bad", "minimal_faults", "capacity", "compare"])))]
 pub(super) struct Options {
-    /// Name of the template of the runs. Requires one of the four questions.
+    /// Name of the template of the runs, or soakschedule/NAME for the runs of a schedule. Requires one of the four questions.
     #[arg(required_unless_present = "filename", requires = "question")]
     template: Option<String>,
     /// YAML or JSON file with the search and optionally its template, or - for standard input.
@@ -76,7 +78,7 @@ pub(super) struct Options {
     /// Name of the search. Defaults to a generated name, or to that in the file.
     #[arg(long)]
     name: Option<String>,
-    /// Service account whose permissions the search uses. Defaults to that in the file, or to `default`.
+    /// Service account whose permissions the search uses. Defaults to that in the file or of the schedule, or to `default`.
     #[arg(long, value_name = "NAME")]
     service_account: Option<String>,
     /// Service account whose permissions the runs use. Defaults to that of the search.
@@ -127,10 +129,11 @@ pub(super) fn is_search(argument: &str) -> bool {
 }
 
 impl Options {
-    fn manifests(&self) -> Result<Manifests, CliError> {
+    /// Returns the search. `scheduled` has its runs if the argument names a schedule.
+    fn manifests(&self, scheduled: Option<ScheduledRuns>) -> Result<Manifests, CliError> {
         let Manifests { mut search, templates } = match &self.filename {
             Some(path) => from_file(path)?,
-            None => Manifests { search: self.question(), templates: Vec::new() },
+            None => Manifests { search: self.question(scheduled), templates: Vec::new() },
         };
         if let Some(runs) = self.max_runs {
             search["spec"]["maxRuns"] = runs.into();
@@ -141,11 +144,17 @@ impl Options {
         Ok(Manifests { search: start::customize(search, self.name.clone(), self.service_account.clone()), templates })
     }
 
-    fn question(&self) -> Value {
+    fn question(&self, scheduled: Option<ScheduledRuns>) -> Value {
         let template = self.template.as_deref().unwrap_or_default();
-        let mut run = json!({"templateRef": {"name": template}});
+        let ScheduledRuns { spec: mut run, account } = scheduled.unwrap_or_else(|| ScheduledRuns {
+            spec: json!({"templateRef": {"name": template}}),
+            account: "default".into(),
+        });
         if !self.set.is_empty() {
-            run["parameters"] = self.set.iter().map(|(name, value)| json!({"name": name, "value": value})).collect();
+            let mut parameters = run["parameters"].as_array().cloned().unwrap_or_default();
+            parameters.retain(|parameter| self.set.iter().all(|(name, _)| parameter["name"] != **name));
+            parameters.extend(self.set.iter().map(|(name, value)| json!({"name": name, "value": value})));
+            run["parameters"] = parameters.into();
         }
         self.run_service_account.iter().for_each(|name| run["serviceAccountName"] = json!(name));
         self.cycles.iter().for_each(|cycles| run["cycles"] = json!(cycles));
@@ -154,7 +163,7 @@ impl Options {
             self.place_parameter.iter().for_each(|name| comparison["placeParameter"] = json!(name));
             comparison
         });
-        let mut spec = json!({"serviceAccountName": "default", "runTemplate": {"spec": run}});
+        let mut spec = json!({"serviceAccountName": account, "runTemplate": {"spec": run}});
         for (field, question) in [
             ("firstBad", self.first_bad.clone()),
             ("minimalFaults", self.minimal_faults.then(|| json!({}))),
@@ -166,7 +175,7 @@ impl Options {
             }
         }
         // The name of a search has at most 50 characters, of which the API server generates 5.
-        let prefix: String = template.chars().take(44).collect();
+        let prefix: String = schedule_name(template).unwrap_or(template).chars().take(44).collect();
         let metadata = json!({"generateName": format!("{}-", prefix.trim_end_matches('.'))});
         json!({"apiVersion": "soak.dev/v1alpha1", "kind": "SoakSearch", "metadata": metadata, "spec": spec})
     }
@@ -197,7 +206,11 @@ fn from_file(path: &Path) -> Result<Manifests, CliError> {
 
 /// Creates a search, and follows it unless the options say otherwise.
 pub(super) async fn start(cluster: &Cluster, options: Options) -> Result<ExitCode, CliError> {
-    let Manifests { search, templates } = options.manifests()?;
+    let scheduled = match options.template.as_deref().and_then(schedule_name) {
+        Some(schedule) => Some(ScheduledRuns::read(cluster, schedule).await?),
+        None => None,
+    };
+    let Manifests { search, templates } = options.manifests(scheduled)?;
     let (cluster, run) = (cluster.with_namespace_of(&search), &search["spec"]["runTemplate"]);
     if !templates.iter().any(|template| template["metadata"]["name"] == run["spec"]["templateRef"]["name"]) {
         start::check_template(&cluster, run).await?;
@@ -317,7 +330,7 @@ mod tests {
         let words = ["kubectl-soak", "search", "--name=s"].into_iter().chain(line.split(' '));
         let parsed = Arguments::try_parse_from(words).map_err(|error| error.to_string())?;
         let Command::Cluster(ClusterCommand::Search(options)) = parsed.command else { unreachable!() };
-        Ok(options.manifests().map(|it| it.search).unwrap())
+        Ok(options.manifests(None).map(|it| it.search).unwrap())
     }
 
     #[test]

@@ -175,7 +175,15 @@ mod tests {
     fn chart_marks_change() {
         let change = TrendChange { run: "c".into(), index: 2, started_at: None, before: 1.5, after: 9.0, p_value: 0.0 };
         let (name, unit, values) = ("cycle".into(), "s".into(), vec![1.0, 2.5, 9.0, 8.0]);
-        let row = TrendReport { name, unit, runs: 4, values, insufficient_data: false, changes: vec![change] };
+        let row = TrendReport {
+            name,
+            unit,
+            runs: 4,
+            values,
+            positions: vec![0, 1, 2, 3],
+            insufficient_data: false,
+            changes: vec![change],
+        };
         assert_eq!(chart_row(&row), ["cycle", "1 s", "9 s", "8 s", "▁▂|█▇"]);
     }
 

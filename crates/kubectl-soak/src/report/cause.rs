@@ -84,9 +84,14 @@ pub(super) fn first_sentence(report: &Report, run: &RunRecords) -> String {
         _ => return sentence(&verdict.message),
     };
     if report.loads.is_empty() && tests_no_work(run) {
-        return sentence(&format!("{}; {NO_WORK}", explanation.trim_end_matches('.')));
+        return extend(&explanation, NO_WORK);
     }
     explanation
+}
+
+/// Adds a clause to a sentence.
+pub(super) fn extend(start: &str, clause: &str) -> String {
+    sentence(&format!("{}; {clause}", start.trim_end_matches('.')))
 }
 
 fn tests_no_work(run: &RunRecords) -> bool {
@@ -105,7 +110,7 @@ fn only_open_leak(report: &Report) -> Option<&CheckResult> {
 }
 
 /// Returns a text on one line, with a capital letter and a period.
-fn sentence(text: &str) -> String {
+pub(super) fn sentence(text: &str) -> String {
     let mut text = text::without_colors(text)
         .split(['\n', '\r'])
         .collect::<Vec<_>>()

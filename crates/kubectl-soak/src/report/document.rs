@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use soak_api::{
     checkpoint::{Cause, CheckResult, CycleCounts, Outcome, SectionKind, TimeRange},
     records::{
-        AlertRecord, Environment, FaultCounts, FaultImpact, LoadRecord, Provenance, RunRef, SuccessRate, Verdict,
+        AlertRecord, Environment, FaultCounts, FaultImpact, LoadRecord, Provenance, Recurrence, RunRef, SuccessRate,
+        Verdict,
     },
     spec::criteria::Statistic,
 };
@@ -410,6 +411,9 @@ pub struct Report {
     /// Cause of the verdict with its counts, in one sentence.
     #[serde(default)]
     pub cause: String,
+    /// Comparison with the earlier runs of the schedule. Only set for a failed run of a schedule.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recurrence: Option<Recurrence>,
     /// Whether the run has failed because of its spec or its environment, so that it says nothing about the system.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub no_verdict: bool,

@@ -16,7 +16,8 @@ const MAX_FINDINGS: usize = 5;
 /// Returns what the first sentence doesn't say: further problems, leaks, warnings, changes, other drifts and correlations.
 pub(super) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
     let problems = cause::problems(report, run).into_iter().map(|problem| problem.sentence);
-    let mut found: Vec<String> = problems.filter(|sentence| *sentence != report.cause).take(MAX_FINDINGS).collect();
+    let first = cause::first_sentence(report, run);
+    let mut found: Vec<String> = problems.filter(|sentence| *sentence != first).take(MAX_FINDINGS).collect();
     // The sentence of a failed check has its own figure for the growth.
     let drifts = drifts(report).filter(|(metric, _)| !report.has_failed(metric, Statistic::GrowthPerHour));
     let (leaks, drifts): (Vec<_>, Vec<_>) = drifts.partition(|(metric, _)| metric.starts_with("monitors."));

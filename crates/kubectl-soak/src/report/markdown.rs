@@ -41,6 +41,9 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> String {
             escape(&report.cause)
         ),
     );
+    if let Some(search) = report.search() {
+        add_line(&mut out, format_args!("To find the first bad value: `{}`\n", escape_code(search)));
+    }
     if let Some(line) = describe_untested(&report.not_tested) {
         add_line(&mut out, format_args!("{}.\n", escape(&line)));
     }

@@ -12,6 +12,7 @@ pub(crate) mod evidence;
 mod failures;
 mod findings;
 pub mod format;
+pub mod history;
 mod load_timeline;
 mod loads;
 mod markdown;
@@ -48,6 +49,7 @@ pub use document::{
     BaselineReport, ChangeVerdict, ComparisonReport, DriftDirection, DriftReport, Estimate, FailureGroup, FaultSummary,
     MetricReport, Report, StepReport, UsageReport, schema,
 };
+pub use page::render as render_page;
 pub use profiles::profile_files;
 pub use records::RunRecords;
 pub use series::{CycleSeries, series};
@@ -66,6 +68,13 @@ pub enum ReportError {
     /// Failed to write JSON.
     #[error("failed to write the report as JSON: {0}")]
     Json(#[from] serde_json::Error),
+}
+
+impl Report {
+    /// Returns the command that finds the first bad value of the parameter that has changed.
+    pub fn search(&self) -> Option<&str> {
+        self.recurrence.as_ref()?.search.as_deref()
+    }
 }
 
 /// Analyzes a run and compares it with a baseline.
@@ -124,6 +133,10 @@ pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report 
         report.not_tested = find_untested(&loads, !report.faults.is_empty(), &report.checks);
     }
     report.cause = cause::first_sentence(&report, run);
+    report.recurrence = run.summary.as_ref().and_then(|summary| summary.recurrence.clone());
+    if let Some(recurrence) = &report.recurrence {
+        report.cause = cause::extend(&report.cause, &recurrence.describe());
+    }
     report
 }
 

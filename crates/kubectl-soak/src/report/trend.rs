@@ -31,6 +31,9 @@ pub struct TrendReport {
     pub runs: usize,
     /// Value of each run, oldest first.
     pub values: Vec<f64>,
+    /// Position of the run of each value among all runs, in the order of their starts.
+    #[serde(skip)]
+    pub positions: Vec<usize>,
     /// Whether too few runs have this metric to detect changes.
     pub insufficient_data: bool,
     /// Detected changes, oldest first.
@@ -60,7 +63,9 @@ pub struct TrendChange {
 #[derive(Clone, Copy)]
 struct Point<'a> {
     run: &'a SummaryRecord,
+    position: usize,
     value: f64,
+    unit: &'a str,
     /// Smallest difference that the value can show.
     resolution: f64,
 }
@@ -73,9 +78,9 @@ pub fn trend(runs: &[SummaryRecord]) -> Vec<TrendReport> {
     let mut runs: Vec<&SummaryRecord> = runs.iter().collect();
     runs.sort_by_key(|run| run.started_at);
     let mut all: Vec<(String, Vec<Point<'_>>)> = Vec::new();
-    for run in runs {
-        let mut add = |name: &str, value: f64, resolution: f64| {
-            let point = Point { run, value, resolution };
+    for (position, run) in runs.into_iter().enumerate() {
+        let mut add = |name: &str, unit, value: f64, resolution: f64| {
+            let point = Point { run, position, value, unit, resolution };
             match all.iter_mut().find(|(known, _)| known == name) {
                 Some((_, points)) => points.push(point),
                 None => all.push((name.to_owned(), vec![point])),
@@ -83,17 +88,18 @@ pub fn trend(runs: &[SummaryRecord]) -> Vec<TrendReport> {
         };
         let one_cycle = 1.0 / f64::from(run.cycles.succeeded.saturating_add(run.cycles.failed).max(1));
         if let Some(rate) = run.success_rate {
-            add(SUCCESS_RATE, rate.rate, one_cycle);
+            add(SUCCESS_RATE, unit(SUCCESS_RATE), rate.rate, one_cycle);
         }
         for CheckResult { status, evidence } in run.checks.iter().take(MAX_CHECKS) {
             if let Some(value) = evidence.value {
-                let is_rate = evidence.metric == "cycles";
-                add(&format!("checks.{}", status.name), value, if is_rate { one_cycle } else { BUCKET * value.abs() });
+                let resolution = if evidence.metric == "cycles" { one_cycle } else { BUCKET * value.abs() };
+                add(&format!("checks.{}", status.name), &evidence.unit, value, resolution);
             }
         }
         for metric in run.metrics.iter().take(MAX_METRICS).filter(|it| it.p50.is_finite() && it.mean.is_finite()) {
-            add(&metric.name, metric.p50, BUCKET.max(2.0 * metric.relative_error) * metric.p50.abs());
-            add(&format!("{}{MEAN}", metric.name), metric.mean, BUCKET * metric.mean.abs());
+            let unit = unit(&metric.name);
+            add(&metric.name, unit, metric.p50, BUCKET.max(2.0 * metric.relative_error) * metric.p50.abs());
+            add(&format!("{}{MEAN}", metric.name), unit, metric.mean, BUCKET * metric.mean.abs());
         }
     }
     #[expect(clippy::cast_precision_loss, reason = "runs have far fewer metrics")]
@@ -128,7 +134,8 @@ fn describe_metric(name: String, runs: &[Point<'_>], significance: f64) -> Trend
         });
     }
     TrendReport {
-        unit: unit(name.trim_end_matches(MEAN)).to_owned(),
+        unit: runs.last().map(|point| point.unit).unwrap_or_default().to_owned(),
+        positions: runs.iter().map(|point| point.position).collect(),
         runs: values.len(),
         values,
         insufficient_data,

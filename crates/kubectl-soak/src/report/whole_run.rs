@@ -7,12 +7,9 @@ use super::{
 };
 use soak_api::{
     checkpoint::MAX_METRICS,
-    records::{CycleHistory, FaultCounts, MetricSummary, StepRecord},
+    records::{CycleHistory, FaultCounts, MAX_IMAGES, MetricSummary, StepRecord},
     spec::step::InjectStep,
 };
-
-/// Maximum number of images.
-const MAX_IMAGES: usize = 32;
 
 /// Returns the counts over all cycles. Summaries of older releases have none, so the stored cycles then stand in.
 pub(super) fn history(run: &RunRecords) -> Cow<'_, CycleHistory> {
@@ -101,6 +98,9 @@ fn median_after_revert(run: &RunRecords, fault: &FaultCounts) -> Option<f64> {
 
 /// Returns the images of the system under test.
 pub(super) fn images(run: &RunRecords) -> Vec<String> {
+    if let Some(summary) = run.summary.as_ref().filter(|summary| !summary.images.is_empty()) {
+        return summary.tested_images();
+    }
     let snapshots = run.summary.iter().flat_map(|summary| &summary.snapshots).flat_map(|snapshot| &snapshot.objects);
     let evidence = run.sections().flat_map(|it| &it.evidence).chain(run.summary.iter().flat_map(|it| &it.evidence));
     let containers = evidence.flat_map(|it| &it.pods).flat_map(|pod| &pod.containers);

@@ -26,7 +26,7 @@ const SCRIPT: &str = concat!(
 );
 
 /// Renders the page. The template escapes text, and `svg` escapes text in drawings.
-pub(super) fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRecords>) -> Result<String, ReportError> {
+pub fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRecords>) -> Result<String, ReportError> {
     // Minijinja escapes HTML if the name of the template ends in `.html`.
     let mut environment = Environment::new();
     environment.add_template("report.html", include_str!("report.html.j2"))?;
@@ -46,6 +46,7 @@ pub(super) fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRec
         badge => if report.no_verdict { "void" } else { badge_class(report.verdict.phase) },
         verdict => format::verdict(report),
         not_tested => soak_api::records::describe_untested(&report.not_tested),
+        search => report.search(),
         when => format_period(report),
         significance => format::number(report.significance),
         findings => findings(report, run),
@@ -61,7 +62,7 @@ pub(super) fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRec
     Ok(soak_api::text::without_colors(&page))
 }
 
-fn badge_class(phase: RunPhase) -> &'static str {
+pub(super) fn badge_class(phase: RunPhase) -> &'static str {
     match phase {
         RunPhase::Succeeded => "good",
         RunPhase::Failed => "bad",
@@ -93,6 +94,6 @@ fn phase_names(cycles: &[CycleRecord]) -> Vec<&str> {
 }
 
 /// Allows line breaks in the name of a metric after each period.
-fn add_line_breaks(name: &str) -> Value {
+pub(super) fn add_line_breaks(name: &str) -> Value {
     Value::from_safe_string(escape(name).replace('.', ".<wbr>"))
 }

@@ -71,6 +71,18 @@ fn load_shows_figures_of_all_requests_and_no_mean_over_cycles() {
 }
 
 #[test]
+fn success_says_that_load_has_only_connected() {
+    let mut records = short_run("tonight");
+    let summary = records.summary.as_mut().unwrap();
+    summary.verdict.phase = soak_api::checkpoint::RunPhase::Succeeded;
+    let load = LoadStatus { name: "cache".into(), workers: 1, expects_no_reply: true, ..LoadStatus::default() };
+    summary.loads = vec![LoadRecord::for_summary(&load)];
+    for text in render(&records, None) {
+        assert!(text.contains("the load cache only connects, and expects no reply"), "{text}");
+    }
+}
+
+#[test]
 fn timeline_marks_period_that_failed_check() {
     let mut records = short_run("tonight");
     let window = TimeRange { from: records.cycles[1].started_at, until: records.cycles[2].started_at };

@@ -2,9 +2,9 @@
 
 use std::process::ExitCode;
 
-use super::records::{read_records, read_summaries, warn_about_missing_records};
+use super::Source;
 use crate::{
-    cluster::Cluster,
+    commands::records::warn_about_missing_records,
     error::CliError,
     output::print::{DataFormat, print, print_data, warn},
     report::{self, RunRecords},
@@ -12,17 +12,13 @@ use crate::{
 
 /// Prints the changes between two runs.
 pub(super) async fn compare(
-    cluster: &Cluster,
+    source: Source<'_>,
     before: String,
     after: String,
     json: bool,
     exit_code: bool,
 ) -> Result<ExitCode, CliError> {
-    let read = async |run: &str| {
-        let (cluster, name) = cluster.locate(run);
-        read_records(&cluster, name, None).await
-    };
-    let (old, new) = (read(&before).await?, read(&after).await?);
+    let (old, new) = (source.records(&before, None).await?, source.records(&after, None).await?);
     for (run, records) in [(&before, &old), (&after, &new)] {
         warn_about_missing_records(records);
         warn_about_failed_cycles(run, records);
@@ -40,12 +36,15 @@ pub(super) async fn compare(
 
 /// Prints the runs in which metrics have changed.
 pub(super) async fn trend(
-    cluster: &Cluster,
+    source: Source<'_>,
     runs: Vec<String>,
     selector: Option<String>,
     json: bool,
 ) -> Result<ExitCode, CliError> {
-    let summaries = read_summaries(cluster, runs, selector).await?;
+    let summaries = match selector {
+        Some(selector) => source.select(&selector).await?,
+        None => source.summaries(runs).await?,
+    };
     let rows = report::trend(&summaries);
     if json {
         print_data(&rows, DataFormat::Json)?;
