@@ -51,6 +51,8 @@ families! { FOR_RUNS:
     CHECK_OUTCOME = GAUGE "soak_check_outcome" ["check", "outcome"] "Always 1. The label contains the latest outcome of a check.";
     CHECK_VALUE = GAUGE "soak_check_value" ["check"] "Latest value of a check, in the unit of its metric. For rates and changes, 1 means 100 %.";
     CHECK_THRESHOLD = GAUGE "soak_check_threshold" ["check", "bound"] "Threshold of a check in the unit of its value. The bound is `min` or `max`.";
+    CHECK_UNIT = GAUGE "soak_check_unit_factor" ["check", "unit"]
+        "Factor that converts the value and the thresholds of a check to the unit in the label: `seconds`, `bytes`, `ratio` or `number`.";
     MONITOR_VALUE = GAUGE "soak_monitor_value" ["monitor", "bound"]
         "Lowest (`min`) and highest (`max`) sample in the latest evaluation of a monitor.";
     ALERT_FIRING = GAUGE "soak_alert_firing" ["monitor", "alert", "severity"] "Number of subjects for which an alert of a monitor is firing.";

@@ -11,6 +11,7 @@ use soak_api::{
     RunState,
     checkpoint::{AlertState, Alerts, CheckResult, LoadStatus, Outcome},
     spec::monitor::Severity,
+    unit::{Dimension, Unit},
 };
 
 /// Upper bounds of the latency of requests in seconds.
@@ -84,7 +85,15 @@ impl RunView<'_> {
 
 fn check(CheckResult { status, evidence }: &CheckResult) -> impl Iterator<Item = Sample> {
     let name = status.name.as_str();
+    let unit = Unit::from_symbol(&evidence.unit);
+    let base_unit = match unit.dimension() {
+        Dimension::Time => "seconds",
+        Dimension::Size => "bytes",
+        Dimension::Share => "ratio",
+        Dimension::Number => "number",
+    };
     let samples = [
+        Some(families::CHECK_UNIT.sample(&[name, base_unit], unit.to_base(1.0))),
         Some(families::CHECK_OUTCOME.sample(&[name, status.outcome.as_str()], 1.0)),
         evidence.value.map(|value| families::CHECK_VALUE.sample(&[name], value)),
         evidence.min.map(|min| families::CHECK_THRESHOLD.sample(&[name, "min"], min)),

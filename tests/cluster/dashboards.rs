@@ -1,6 +1,6 @@
 //! Runs each query of the dashboards against a Prometheus that scrapes real runs.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{collections::BTreeSet, env, fs, path::Path, process::Command};
 
 use chrono::Utc;
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::{
     loads::Web,
     monitors::Prometheus,
-    support::{Operator, operator_image, plugin, process::free_port, wait_for},
+    support::{Namespace, Operator, operator_image, plugin, process::free_port, wait_for},
 };
 use soak_api::checkpoint::RunPhase;
 
@@ -36,6 +36,7 @@ fn queries(namespace: &str) -> Vec<String> {
         ("$namespace", namespace),
         ("$run", "night"),
         ("$schedule", "nightly"),
+        ("$check", "errors"),
         ("$__rate_interval", "1m"),
         ("$__range", "1h"),
     ];
@@ -45,8 +46,9 @@ fn queries(namespace: &str) -> Vec<String> {
             fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("dashboards/{name}.json"))).unwrap();
         let dashboard: Value =
             serde_json::from_str(&variables.iter().fold(text, |text, (from, to)| text.replace(from, to))).unwrap();
-        let targets =
-            dashboard["panels"].as_array().unwrap().iter().flat_map(|panel| panel["targets"].as_array().unwrap());
+        let panels = dashboard["panels"].as_array().unwrap().iter();
+        let panels = panels.flat_map(|it| it["panels"].as_array().map_or(std::slice::from_ref(it), Vec::as_slice));
+        let targets = panels.flat_map(|panel| panel["targets"].as_array().unwrap());
         let annotations = dashboard["annotations"]["list"].as_array().into_iter().flatten();
         queries.extend(targets.chain(annotations).map(|target| target["expr"].as_str().unwrap().to_owned()));
     }
@@ -131,4 +133,87 @@ async fn each_panel_has_data_and_state_returns_after_restart() {
         wait_for(&format!("data of {query}"), || async { has_data(port, &query, since).await.then_some(()) }).await;
     }
     web.namespace.delete().await;
+}
+
+/// Returns the cells of each column or series by the title of its panel, as Grafana's packages format them.
+fn render(dashboard: &str, prometheus: u16, variables: &[String]) -> Value {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let variable = |name| env::var_os(name).expect("run `cargo xtask test dashboards`");
+    let output = Command::new("node")
+        .arg(root.join("tests/grafana/render.js"))
+        .arg(variable("SOAK_TEST_CHROMIUM"))
+        .arg(format!("http://127.0.0.1:{prometheus}"))
+        .arg(root.join(format!("dashboards/{dashboard}.json")))
+        .args(variables)
+        .current_dir(variable("SOAK_TEST_GRAFANA"))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+#[tokio::test]
+#[ignore = "needs Grafana's packages: run `cargo xtask test dashboards`"]
+async fn grafana_shows_values_with_their_units() {
+    const GREEN: &str = "#56A64B";
+    const RED: &str = "#E02F44";
+    let namespace = Namespace::create("grafana").await;
+    let rules = json!([{"apiGroups": ["", "soak.dev"], "resources": ["serviceaccounts", "soakruns"], "verbs": ["*"]}]);
+    namespace.allow("all", rules).await;
+    let (port, metrics, since) = (free_port(), free_port(), Utc::now().timestamp());
+    let _prometheus = Prometheus::start(port, metrics);
+    let _operator = Operator::start_with_metrics(&namespace, metrics, &[]);
+    for (night, sleep, millis) in [("first", "1s", 100), ("second", "31s", 260), ("third", "1h", 0)] {
+        let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "name": "soak"});
+        let outputs = json!([{"name": "latencyMs", "value": millis.to_string()}, {"name": "heapMiB", "value": "210"}]);
+        let steps = json!([
+            {"name": "nap", "sleep": {"duration": sleep}},
+            {"name": "read", "wait": {"objectRef": account, "successCondition": "true"}, "outputs": outputs},
+        ]);
+        let checks = json!([
+            {"name": "latency", "metric": "steps.read.outputs.latencyMs", "statistic": "Max", "max": "200ms"},
+            {"name": "heap", "metric": "steps.read.outputs.heapMiB", "statistic": "Max", "max": "1Gi"},
+        ]);
+        let run = json!({"cycles": 1, "phases": [{"name": "work", "steps": steps}], "criteria": {"checks": checks}});
+        let spec = json!({"schedule": "@yearly", "serviceAccountName": "soak", "runTemplate": {"spec": run}});
+        let metadata = json!({"name": "nightly"});
+        namespace
+            .apply(
+                json!({"apiVersion": "soak.dev/v1alpha1", "kind": "SoakSchedule", "metadata": metadata, "spec": spec}),
+            )
+            .await;
+        let wait = if night == "third" { "--output=name" } else { "--wait" };
+        plugin(&namespace, &["trigger", "nightly", "--name", night, wait]);
+        let scraped =
+            if night == "third" { "soak_run_start_timestamp_seconds" } else { "soak_run_end_timestamp_seconds" };
+        let query = format!("{scraped}{{run='{night}'}} offset 3s");
+        wait_for(&query, || async { has_data(port, &query, since).await.then_some(()) }).await;
+    }
+    let variables = [format!("namespace={}", namespace.name), "schedule=.*".into(), "run=second".into()];
+    let [nights, run, operator] = ["soak-nights", "soak-run", "soak-operator"].map(|it| render(it, port, &variables));
+    let shown = |cells: &Value| cells.as_array().into_iter().flatten().map(|it| it["text"].clone()).collect::<Vec<_>>();
+
+    let runs = &nights["Runs"];
+    assert_eq!(shown(&runs["run"]), ["second", "first"], "{runs:#}");
+    assert_eq!(shown(&runs["reason"]), ["CriteriaNotMet", "CriteriaMet"]);
+    assert_eq!([&runs["verdict"][0]["color"], &runs["verdict"][1]["color"]], [RED, GREEN]);
+    assert!(runs["finished"][0]["text"].as_str().unwrap().starts_with(&Utc::now().format("%C").to_string()));
+    assert_eq!(shown(&nights["Active runs"]["run"]), ["third"]);
+    assert!(runs["run"][0]["hasLink"] == true && nights["Active runs"]["run"][0]["hasLink"] == true);
+    let schedule = format!("{}/nightly", namespace.name);
+    assert_eq!(nights["Last verdict"][format!("{schedule}: Failed")][0]["color"], RED);
+    assert_eq!(nights["Consecutive failures"].as_object().unwrap().len(), 1);
+    for (cells, expected) in [
+        (&nights["Consecutive failures"][&schedule], "1"),
+        (&nights["Check latency"][format!("{schedule} [seconds]")], "260 ms"),
+        (&nights["Check latency"][format!("{schedule} max [seconds]")], "200 ms"),
+        (&nights["Check heap"][format!("{schedule} [bytes]")], "210 MiB"),
+        (&run["Check latency"]["value [seconds]"], "260 ms"),
+        (&run["Check heap"]["max [bytes]"], "1 GiB"),
+    ] {
+        assert_eq!(shown(cells), [expected], "{nights:#}\n{run:#}");
+    }
+    assert!(run["Duration of steps"]["nap"][0]["text"].as_str().unwrap().starts_with("31"), "{run:#}");
+    assert!([nights, run, operator].iter().all(|values| !values.to_string().contains("NaN")));
+    namespace.delete().await;
 }

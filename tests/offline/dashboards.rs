@@ -55,7 +55,12 @@ fn dashboards_use_all_exported_metrics() {
     let dashboards = dashboards.map(|text| serde_json::from_str::<serde_json::Value>(text).unwrap());
     let exported = exported_metrics();
     let panels = dashboards.iter().flat_map(|dashboard| dashboard["panels"].as_array().unwrap());
-    let targets = panels.map(|panel| panel["targets"].as_array().unwrap());
+    let panels = panels.flat_map(|panel| panel["panels"].as_array().map_or(std::slice::from_ref(panel), Vec::as_slice));
+    let targets = panels.map(|panel| {
+        let steps = panel["fieldConfig"]["defaults"]["thresholds"]["steps"].as_array();
+        assert_eq!(steps.map(Vec::len), Some(1), "{} has the default threshold of Grafana", panel["title"]);
+        panel["targets"].as_array().unwrap()
+    });
     let expressions: Vec<&str> = targets.flatten().map(|target| target["expr"].as_str().unwrap()).collect();
     for expression in &expressions {
         check(expression, &exported);
@@ -63,7 +68,8 @@ fn dashboards_use_all_exported_metrics() {
     let shown = expressions.concat();
     let hidden: Vec<&String> = exported
         .keys()
-        .filter(|name| !name.ends_with("_sum") && !name.ends_with("_count") && !shown.contains(name.as_str()))
+        .filter(|name| !name.ends_with("_sum") && !name.ends_with("_count"))
+        .filter(|name| !shown.contains(name.trim_end_matches("_bucket")))
         .collect();
     assert!(hidden.is_empty(), "no dashboard shows {hidden:?}");
 }
