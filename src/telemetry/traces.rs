@@ -45,7 +45,8 @@ impl Traces {
         let client = reqwest::Client::builder().timeout(TIMEOUT).build().map_err(|error| error.to_string())?;
         let builder = opentelemetry_otlp::SpanExporter::builder().with_http().with_http_client(client);
         let mut exporter = builder.with_endpoint(endpoint).build().map_err(|error| error.to_string())?;
-        let resource = Resource::builder().with_service_name(env!("CARGO_PKG_NAME"));
+        let name = std::env::var("OTEL_SERVICE_NAME").ok().filter(|name| !name.is_empty());
+        let resource = Resource::builder().with_service_name(name.unwrap_or_else(|| env!("CARGO_PKG_NAME").into()));
         exporter.set_resource(
             &resource.with_attribute(KeyValue::new("service.version", env!("CARGO_PKG_VERSION"))).build(),
         );

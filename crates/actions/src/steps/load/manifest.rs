@@ -210,8 +210,11 @@ fn default_template(spec: &LoadSpec, operator_image: &str, selector: &Value, scr
             pod["securityContext"]["runAsUser"] = script_user.into();
         }
     }
-    // Requests fail until the proxy of a mesh is ready. Linkerd waits by default.
     let annotations = json!({
+        // An evicted worker leaves a gap in the load.
+        "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
+        "karpenter.sh/do-not-disrupt": "true",
+        // Requests fail until the proxy of a mesh is ready. Linkerd waits by default.
         "proxy.istio.io/config": r#"{"holdApplicationUntilProxyStarts": true}"#,
         "kuma.io/wait-for-dataplane-ready": "true",
     });
