@@ -10,6 +10,9 @@ permissions: {contents: read}
 defaults:
   run: {shell: bash}
 
+env:
+  RUSTUP_TOOLCHAIN: "1.95"
+
 jobs:
   check:
     runs-on: ubuntu-24.04
@@ -32,6 +35,7 @@ jobs:
     steps:
       - *checkout
       - run: |
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
           archive=$(cargo xtask image | tail -n 1)
           cp "$archive" "image-$RUNNER_ARCH.tar"
       - uses: actions/upload-artifact@v4
@@ -55,7 +59,7 @@ jobs:
     steps:
       - *checkout
       - run: |
-          rustup target add "$TARGET"
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target "$TARGET"
           cargo build --locked --profile dist --target "$TARGET" --package kubectl-soak
           "$BINARY" validate examples/etcd-rolling-restart
           release/release.sh plugin ${{ matrix.platform }} "$BINARY"

@@ -14,6 +14,7 @@ defaults:
 
 env:
   CARGO_INCREMENTAL: "0"
+  RUSTUP_TOOLCHAIN: "1.95"
 
 jobs:
   test:
@@ -25,10 +26,11 @@ jobs:
       - &tools
         name: Install tools
         run: |
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
           sudo apt-get update
-          sudo apt-get install --yes lua5.1
+          sudo apt-get install --yes lua5.1 shellcheck
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/tools" --override-channels --channel conda-forge \
-            actionlint=1.7.12 cargo-deny=0.19.0 cargo-llvm-cov=0.8.5
+            actionlint=1.7.12 biome=2.4.10 cargo-deny=0.19.0 cargo-llvm-cov=0.8.5
           echo "$RUNNER_TEMP/tools/bin" >>"$GITHUB_PATH"
       - uses: actions/setup-go@v6
         with: {go-version: "1.26", cache-dependency-path: tools/xtask/go/*/go.sum}

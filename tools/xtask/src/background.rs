@@ -5,7 +5,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 /// Running program. Dropping it kills the process.
 pub struct Background(Child);
@@ -14,6 +14,13 @@ impl Background {
     pub fn start(command: &mut Command) -> Result<Self> {
         let child = command.stdin(Stdio::null()).spawn();
         Ok(Self(child.with_context(|| format!("failed to start {}", command.get_program().display()))?))
+    }
+
+    /// Waits until the program exits, and returns an error if it has failed.
+    pub fn wait(mut self) -> Result<()> {
+        let status = self.0.wait()?;
+        ensure!(status.success(), "the program failed with {status}");
+        Ok(())
     }
 }
 

@@ -3,12 +3,13 @@
 use std::{
     path::{Path, PathBuf},
     process::Command,
-    thread,
 };
 
 use anyhow::{Context, Result, bail};
 
-use crate::{cluster, examples::etcd_restart, existing_cluster::ExistingCluster, tools, workspace};
+use crate::{
+    background::Background, cluster, examples::etcd_restart, existing_cluster::ExistingCluster, tools, workspace,
+};
 
 /// Name of the cluster, which continues to run after the demo.
 const CLUSTER: &str = "demo";
@@ -45,11 +46,10 @@ pub fn run(options: Options) -> Result<()> {
             "1. Starting a Kubernetes cluster on this machine. The first start installs it, and builds the operator."
         );
         tools::prefer_packaged_node();
-        let cluster = thread::scope(|scope| {
-            // The build uses the processors while the cluster waits for downloads. The run repeats a failed build and reports its error.
-            scope.spawn(|| workspace::binary("soak-operator"));
-            cluster::up(&cluster::Options::named(CLUSTER))
-        })?;
+        // The build uses the processors while the cluster waits for downloads. It is stopped if the cluster fails.
+        let build = Background::start(&mut workspace::build_with_progress("soak-operator"))?;
+        let cluster = cluster::up(&cluster::Options::named(CLUSTER))?;
+        build.wait().context("failed to build the operator")?;
         eprintln!("{RUN}");
         let results = etcd_restart::run(&cluster, &log)?;
         (results, cluster.kubeconfig, format!("cargo xtask cluster down --name {CLUSTER}"))

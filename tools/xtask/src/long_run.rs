@@ -16,7 +16,7 @@ use flate2::{Compression, write::GzEncoder};
 use serde_json::{Value, json};
 
 use crate::{
-    background::{Background, free_address},
+    background::free_address,
     cluster::Running,
     examples::{
         example::{self, text},
@@ -24,7 +24,7 @@ use crate::{
     },
     kubectl::Kubectl,
     operator::Operator,
-    tools, workspace,
+    s3_server, workspace,
 };
 
 /// Name of the benchmark, its namespace and its run.
@@ -44,7 +44,7 @@ pub fn run(cluster: &Running, cycles: u64) -> Result<Value> {
     let kubectl = Kubectl::new(&cluster.kubectl, &cluster.kubeconfig).with_namespace(NAME);
     let (output, plugin) = (workspace::target().join("bench-long-run"), workspace::binary("kubectl-soak")?);
     let address = free_address()?;
-    let _server = start_server(&output, &address)?;
+    let _server = s3_server::start(&output, &address)?;
     let options = [ALLOW_LOOPBACK.to_owned(), format!("--watch-namespace={NAME}")];
     let operator = Operator::start(&kubectl, &output.join("operator.log"), &options)?;
     kubectl.run(&["delete", "namespace", NAME, "--ignore-not-found"])?;
@@ -84,18 +84,6 @@ pub fn run(cluster: &Running, cycles: u64) -> Result<Value> {
         "reportSeconds": report_seconds, "reportMegabytes": report_megabytes,
         "missed": missed.map(|(name, value)| format!("{name} is {value}; must be at most {GOAL_MEGABYTES}")).collect::<Vec<_>>(),
     }))
-}
-
-/// Starts an S3 server whose objects are the files of a directory.
-fn start_server(output: &Path, address: &str) -> Result<Background> {
-    if output.exists() {
-        fs::remove_dir_all(output)?;
-    }
-    fs::create_dir_all(output.join("data/soak"))?;
-    fs::create_dir_all(output.join("metadata"))?;
-    let mut server = Command::new(tools::path("versitygw")?);
-    server.args(["--port", address, "--access=bench-user", "--secret=bench-password", "--quiet", "posix", "--sidecar"]);
-    Background::start(server.arg(output.join("metadata")).arg(output.join("data")).stdout(Stdio::null()))
 }
 
 /// Replaces the step in the record of a cycle with pod steps, and stores their logs.

@@ -14,6 +14,7 @@ mod long_run;
 mod operator;
 mod plugin;
 mod reference;
+mod s3_server;
 mod tools;
 mod workspace;
 
@@ -43,7 +44,7 @@ enum Command {
     Example {
         /// Name of the example, which is a directory below examples/.
         name: String,
-        /// Name of the cluster. The command starts the cluster if it does not run. hub-switchover uses two other clusters.
+        /// Name of the cluster. The command starts the cluster if it does not run. hub-switchover and nights use their own clusters.
         #[arg(long, default_value = "demo")]
         cluster: String,
         /// Scenario to run. Defaults to all scenarios, except for hub-switchover, which accepts `all`.
@@ -165,6 +166,9 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
     ) || matches!(&command, Command::Bench(options) if options.accepts_any_kubernetes())
     {
         tools::prefer_prebuilt_kubernetes();
+        if matches!(command, Command::Test(_)) {
+            tools::prefer_packaged_node();
+        }
     }
     match command {
         Command::Demo(options) => demo::run(options),
@@ -187,6 +191,10 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
         Command::Example { name, cluster, scenario, .. } if name == examples::search::NAME => {
             ensure!(scenario.is_none(), "--scenario: this example has no scenarios");
             examples::search::run(&cluster::up(&cluster::Options::named(&cluster))?)
+        }
+        Command::Example { name, scenario, .. } if name == examples::nights::NAME => {
+            ensure!(scenario.is_none(), "--scenario: this example has no scenarios");
+            examples::nights::run()
         }
         Command::Example { name, cluster, scenario, .. } => {
             let names = examples::NAMES.join(", ");

@@ -73,6 +73,8 @@ const PACKAGES: &[(&str, &str)] = &[
 ];
 /// Maximum number of attempts to download Go modules.
 const DOWNLOAD_ATTEMPTS: u32 = 4;
+/// Maximum time to wait for another process that installs packages.
+const APT_LOCK_TIMEOUT: Duration = Duration::from_mins(10);
 /// Latest version of Kubernetes on conda-forge.
 const PREBUILT_KUBERNETES: &str = "1.34.3";
 /// Version of Helm that is installed together with Kubernetes from conda-forge.
@@ -99,7 +101,7 @@ pub fn prefer_prebuilt_kubernetes() {
     }
 }
 
-/// Whether containerd and `CoreDNS` come from packages. Tests use the current versions instead, which must be built.
+/// Whether containerd and `CoreDNS` come from packages. Examples, benchmarks and `test --all` use the current versions instead, which must be built.
 static USES_PACKAGES: AtomicBool = AtomicBool::new(false);
 
 /// Selects containerd from Debian and `CoreDNS` from conda-forge, if Kubernetes also comes from there.
@@ -334,7 +336,10 @@ pub fn debian_server(package: &str, file: &str) -> Result<PathBuf> {
         return Ok(binary);
     }
     fs::create_dir_all(&directory)?;
-    apt(&["update"])?;
+    // Only the update needs root.
+    if nix::unistd::geteuid().is_root() {
+        apt(&["update"])?;
+    }
     run_in(&directory, "apt-get", &["download", package])?;
     let package = fs::read_dir(&directory)?
         .filter_map(|entry| Some(entry.ok()?.path()))
@@ -395,15 +400,27 @@ fn run_in(directory: &Path, program: &str, arguments: &[&str]) -> Result<()> {
     Ok(())
 }
 
+/// Runs `apt-get`. Waits while another process has its lock, as the automatic updates of a new machine do.
 fn apt(arguments: &[&str]) -> Result<()> {
-    let output = Command::new("apt-get")
-        .args(arguments)
-        .env("DEBIAN_FRONTEND", "noninteractive")
-        .stdin(Stdio::null())
-        .output()
-        .context("failed to start apt-get; install the packages manually")?;
-    if !output.status.success() {
-        bail!("apt-get {}: {}", arguments.join(" "), String::from_utf8_lossy(&output.stderr));
+    let (deadline, mut has_waited) = (Instant::now() + APT_LOCK_TIMEOUT, false);
+    loop {
+        let output = Command::new("apt-get")
+            .args(arguments)
+            .envs([("DEBIAN_FRONTEND", "noninteractive"), ("LC_ALL", "C")])
+            .stdin(Stdio::null())
+            .output()
+            .context("failed to start apt-get; install the packages manually")?;
+        let error = String::from_utf8_lossy(&output.stderr);
+        if output.status.success() {
+            return Ok(());
+        }
+        // All errors have the same exit code, and the option DPkg::Lock::Timeout doesn't apply to the lock of `update`.
+        if !error.contains("Could not get lock") || Instant::now() > deadline {
+            bail!("apt-get {}: {error}", arguments.join(" "));
+        }
+        if !std::mem::replace(&mut has_waited, true) {
+            eprintln!("  waiting for apt-get: {}", error.lines().next().unwrap_or_default());
+        }
+        thread::sleep(Duration::from_secs(2));
     }
-    Ok(())
 }

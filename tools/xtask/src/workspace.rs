@@ -44,10 +44,19 @@ pub fn command(program: &str, arguments: &[&str], environment: &[(&str, &str)]) 
 
 /// Builds a program of the workspace for development and returns its path.
 pub fn binary(name: &str) -> Result<PathBuf> {
-    // `cargo test --workspace` selects all packages and a test. Any other selection gives dependencies other features, and
-    // cargo would build all of them again.
-    run("cargo", &["build", "--quiet", "--workspace", "--bin", name, "--test", "offline"], &[])?;
+    run("cargo", &[&build_arguments(name)[..], &["--quiet"]].concat(), &[])?;
     Ok(target().join("debug").join(name))
+}
+
+/// Returns the command that builds the same as [`binary`], and prints each crate.
+pub fn build_with_progress(name: &str) -> Command {
+    command("cargo", &build_arguments(name), &[])
+}
+
+/// `cargo test --workspace` selects all packages and a test. Any other selection gives dependencies other features, and cargo would build
+/// all of them again.
+const fn build_arguments(name: &str) -> [&str; 6] {
+    ["build", "--workspace", "--bin", name, "--test", "offline"]
 }
 
 /// Builds the static operator of the released image and returns its path.

@@ -97,7 +97,27 @@ fn find_secrets(files: &[(String, String)]) -> Result<Vec<String>> {
 
 #[cfg(test)]
 mod tests {
+    use regex::Regex;
+
     use super::*;
+
+    /// The workflow has neither root nor micromamba, so it must install the programs before the lints need them.
+    #[test]
+    fn workflows_install_each_program_of_lints_and_pin_rust() {
+        let workflow = workspace::read(".github/workflows/test.yaml").unwrap();
+        let call = Regex::new(r#"tools::(?:conda|debian)\("([^"]+)"(?:, "([^"]+)")?"#).unwrap();
+        let sources = [include_str!("audit.rs"), include_str!("linters.rs")].concat();
+        let needed: Vec<_> = call.captures_iter(&sources).collect();
+        assert!(needed.iter().any(|found| &found[1] == "biome"));
+        for found in needed {
+            let version = found.get(2).map(|it| format!("={}", it.as_str())).unwrap_or_default();
+            assert!(workflow.contains(&format!(" {}{version}", &found[1])), "the workflow lacks {}", &found[0]);
+        }
+        let pinned = format!("RUSTUP_TOOLCHAIN: \"{}\"", env!("CARGO_PKG_RUST_VERSION"));
+        assert!(
+            workflow.contains(&pinned) && workspace::read(".github/workflows/release.yaml").unwrap().contains(&pinned)
+        );
+    }
 
     #[test]
     fn each_format_is_found_without_its_value() {

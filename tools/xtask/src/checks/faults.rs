@@ -51,6 +51,11 @@ pub struct Options {
 }
 
 impl Options {
+    /// Returns the options without the sessions that test the campaign itself.
+    pub fn without_guards(self) -> Self {
+        Self { no_guards: true, ..self }
+    }
+
     /// Returns options for a complete campaign on a simulated cluster.
     pub fn campaign(seeds: u64, cluster: &str) -> Self {
         Self {

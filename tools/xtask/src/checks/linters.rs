@@ -10,7 +10,6 @@ use crate::{checks::text, images::python, tools, workspace};
 const EXEMPT: &str = include_str!("../../unlinted-files.txt");
 const RUFF_VERSION: &str = "0.17.8";
 const MYPY_VERSION: &str = "2.5.0";
-const BIOME_VERSION: &str = "2.4.10";
 
 /// Lints all Python, Go and JavaScript files that are not exempt. A linter is installed only if it has a file to check.
 ///
@@ -29,7 +28,7 @@ pub fn run() -> Result<()> {
     let scripts = select(paths(), "js");
     if !scripts.is_empty() {
         workspace::run(
-            &tools::conda("biome", BIOME_VERSION)?,
+            &tools::conda("biome", "2.4.10")?,
             &[&["lint", "--error-on-warnings"], &scripts[..]].concat(),
             &[],
         )?;

@@ -1,6 +1,7 @@
 //! `cargo xtask test`: all tests, or one group of them.
 
 use std::{
+    fs,
     io::{BufRead, BufReader},
     path::Path,
     process::Stdio,
@@ -16,7 +17,7 @@ use crate::{
     bench,
     checks::{audit, faults, installation, integrations, linters, text},
     cluster::{self, Running},
-    examples::{ci_soak, hub_switchover, leaks, raft, search, web_service},
+    examples::{ci_soak, hub_switchover, leaks, nights, raft, search, web_service},
     generate,
     images::{load_images, operator_image, toxiproxy},
     tools, workspace,
@@ -62,13 +63,15 @@ enum Group {
     Consistency,
     /// Alertmanager, Argo Rollouts, Flux, kube-router, metrics-server and the OpenTelemetry Collector, which take minutes to build. Without a group, only `--all` includes them.
     Integrations,
+    /// The dashboards, as Grafana's packages format and draw them. Requires Node.js. Without a group, only `--all` includes them.
+    Dashboards,
     /// Installation by the chart.
     Chart,
     /// The packaged chart, and the plugin from the last commit, outside of the checkout. Without a group, only `--all` includes it.
     Installation,
     /// Attacks by hostile tenants and servers. The last line is JSON.
     Hostile,
-    /// The fault campaign. The last line is JSON.
+    /// The fault campaign. Without a group, only `--all` also runs it with disabled guards. The last line is JSON.
     Faults,
 }
 
@@ -83,7 +86,7 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the integrations, the installation, the chart on older versions of Kubernetes, the examples ci-soak, hub-switchover, raft-resilience, search and web-service, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the integrations, the dashboards, the installation, the chart on older versions of Kubernetes, the examples ci-soak, hub-switchover, nights, raft-resilience, search and web-service, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
     pub all: bool,
 }
@@ -111,6 +114,7 @@ pub fn run(options: &Options) -> Result<()> {
         Some(Group::Integrations) => {
             with_cluster(INTEGRATIONS_CLUSTER, options, |cluster| integrations(cluster, filter))
         }
+        Some(Group::Dashboards) => with_cluster(CLUSTER, options, |cluster| dashboards(environment(cluster)?)),
         Some(Group::Chart) => with_cluster(CHART_CLUSTER, options, |cluster| chart(cluster, filter)),
         Some(Group::Installation) => install_on_new_cluster(options),
         Some(Group::Hostile) => with_cluster(CLUSTER, options, |cluster| hostile(filter, &environment(cluster)?)),
@@ -143,6 +147,7 @@ fn all(options: &Options) -> Result<()> {
         part("tests on a cluster", || on_cluster(&environment))?;
         part("attacks", || hostile(None, &environment))?;
         if options.all {
+            part("dashboards", || dashboards(environment.clone()))?;
             part("CI soak", || ci_soak::run(cluster, None, None))?;
         }
         // The operator of the chart watches all namespaces, so no other test can run at the same time.
@@ -166,6 +171,7 @@ fn all(options: &Options) -> Result<()> {
             part("web service", || web_service::run(cluster, None, true))
         })?;
         with_cluster(SEARCH_CLUSTER, options, |cluster| part("search", || search::run(cluster)))?;
+        part("nights", nights::run)?;
     }
     campaign(options)
 }
@@ -249,9 +255,25 @@ fn integrations(cluster: &Running, filter: Option<&str>) -> Result<()> {
     run_tests("cluster", &["--ignored", &format!("integrations::{}", filter.unwrap_or_default())], &environment)
 }
 
+/// Installs Grafana's packages and tests the dashboards. The screenshots remain next to the packages.
+fn dashboards(mut environment: Vec<(&str, String)>) -> Result<()> {
+    let directory = workspace::target().join("grafana");
+    fs::create_dir_all(&directory)?;
+    for file in ["package.json", "package-lock.json"] {
+        fs::copy(workspace::root().join("tests/grafana").join(file), directory.join(file))?;
+    }
+    workspace::run("npm", &["install", "--silent", "--ignore-scripts", "--prefix", &text(&directory)], &[])?;
+    environment.push(("SOAK_TEST_GRAFANA", text(&directory)));
+    run_tests("cluster", &["--ignored", "dashboards::"], &environment)?;
+    eprintln!("Screenshots: {}", directory.join("soak-*.png").display());
+    Ok(())
+}
+
 fn campaign(options: &Options) -> Result<()> {
     let seeds = if options.all { faults::LONG } else { faults::SHORT };
-    let result = part("fault campaign", || faults::run(&faults::Options::campaign(seeds, CAMPAIGN_CLUSTER)));
+    let complete = faults::Options::campaign(seeds, CAMPAIGN_CLUSTER);
+    let campaign = if options.all || options.group.is_some() { complete } else { complete.without_guards() };
+    let result = part("fault campaign", || faults::run(&campaign));
     remove(CAMPAIGN_CLUSTER, options)?;
     result
 }

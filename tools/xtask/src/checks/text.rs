@@ -36,7 +36,7 @@ pub fn lint() -> Result<()> {
     Ok(())
 }
 
-/// Returns the path and the text of each file in the checkout, except the list of phrases and the lock file.
+/// Returns the path and the text of each file in the checkout, except the list of phrases and the lock files.
 pub fn repository_files() -> Result<Vec<(String, String)>> {
     let mut files = Vec::new();
     add_files(workspace::root(), &mut files)?;
@@ -48,7 +48,9 @@ fn add_files(directory: &Path, files: &mut Vec<(String, String)>) -> Result<()> 
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         let name = path.strip_prefix(workspace::root())?.to_string_lossy().into_owned();
-        if [".git", "target", "Cargo.lock", PHRASES].contains(&name.as_str()) || name.ends_with("/vendor") {
+        if [".git", "target", "Cargo.lock", "tests/grafana/package-lock.json", PHRASES].contains(&name.as_str())
+            || name.ends_with("/vendor")
+        {
             continue;
         }
         if path.is_dir() {

@@ -7,6 +7,7 @@ pub(crate) mod first_soak;
 pub(crate) mod hub_switchover;
 pub(crate) mod leaks;
 pub(crate) mod manifests;
+pub(crate) mod nights;
 pub(crate) mod raft;
 pub(crate) mod real_faults;
 pub(crate) mod search;
@@ -14,5 +15,12 @@ pub(crate) mod soak;
 pub(crate) mod web_service;
 
 /// Names that `cargo xtask example` accepts.
-pub const NAMES: [&str; 6] =
-    [etcd_restart::NAME, raft::NAME, ci_soak::NAME, hub_switchover::NAME, web_service::NAME, search::NAME];
+pub const NAMES: [&str; 7] = [
+    etcd_restart::NAME,
+    raft::NAME,
+    ci_soak::NAME,
+    hub_switchover::NAME,
+    web_service::NAME,
+    search::NAME,
+    nights::NAME,
+];
