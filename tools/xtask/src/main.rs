@@ -166,9 +166,6 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
     ) || matches!(&command, Command::Bench(options) if options.accepts_any_kubernetes())
     {
         tools::prefer_prebuilt_kubernetes();
-        if matches!(command, Command::Test(_)) {
-            tools::prefer_packaged_node();
-        }
     }
     match command {
         Command::Demo(options) => demo::run(options),

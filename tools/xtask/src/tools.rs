@@ -101,20 +101,25 @@ pub fn prefer_prebuilt_kubernetes() {
     }
 }
 
-/// Whether containerd and `CoreDNS` come from packages. Examples, benchmarks and `test --all` use the current versions instead, which must be built.
+/// Whether containerd comes from Debian. Tests build the current version instead, because 1.6 can lose the end of a log on a busy machine.
 static USES_PACKAGES: AtomicBool = AtomicBool::new(false);
 
-/// Selects containerd from Debian and `CoreDNS` from conda-forge, if Kubernetes also comes from there.
+fn is_prebuilt() -> bool {
+    KUBERNETES.get().is_some_and(|version| version == PREBUILT_KUBERNETES)
+}
+
+/// Selects containerd from Debian if Kubernetes comes from conda-forge.
 pub fn prefer_packaged_node() {
-    USES_PACKAGES.store(KUBERNETES.get().is_some_and(|version| version == PREBUILT_KUBERNETES), Ordering::Relaxed);
+    USES_PACKAGES.store(is_prebuilt(), Ordering::Relaxed);
 }
 
 /// Returns the path of a program from a package, or `None` if it has no suitable package.
 fn packaged(tool: &Tool) -> Option<Result<PathBuf>> {
     match tool.module {
-        _ if !USES_PACKAGES.load(Ordering::Relaxed) => None,
-        "containerd" => Some(debian_server("containerd", &format!("usr/bin/{}", tool.name))),
-        "coredns" => Some(install_from_conda("coredns", PREBUILT_COREDNS, "coredns")),
+        "containerd" if USES_PACKAGES.load(Ordering::Relaxed) => {
+            Some(debian_server("containerd", &format!("usr/bin/{}", tool.name)))
+        }
+        "coredns" if is_prebuilt() => Some(install_from_conda("coredns", PREBUILT_COREDNS, "coredns")),
         _ => None,
     }
 }
