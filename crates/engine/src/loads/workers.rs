@@ -56,6 +56,21 @@ impl Decision<'_, '_> {
                 {
                     self.remove_worker(index, "it has not reported for 30s; its node may be lost");
                 }
+                // The scheduler can give the replacement to the lost node, which still counts as ready.
+                (WorkerState::Pending(failure), None)
+                    if failure.reason == Reason::NodeLost && self.is_overdue(worker.heard_at + SILENCE_TIMEOUT) =>
+                {
+                    self.remove_worker(index, &failure.message);
+                }
+                // Before the load is ready, the same timeout fails it.
+                (_, None)
+                    if !has_ticks
+                        && worker.last_tick == 0
+                        && self.activation.is_ready
+                        && self.is_overdue(worker.heard_at + self.step.pending_timeout.as_chrono()) =>
+                {
+                    self.remove_worker(index, &format!("it has not started within {}", self.step.pending_timeout));
+                }
                 _ => {}
             }
         }

@@ -4,6 +4,8 @@ use super::{
     world::{RATE, merge, parse},
     *,
 };
+use soak_api::{Reason, checkpoint::Failure};
+use soak_plan::WorkerState;
 
 fn load(fields: Value) -> Value {
     merge(
@@ -52,6 +54,29 @@ fn lost_worker_is_replaced_and_only_short_run_misses_its_share() {
         assert_eq!((status.phase, world.workers.len()), (phase, 3), "{}", status.message);
         assert!(status.message.contains("1 lost workers (it has not reported for 30s"), "{}", status.message);
         assert_eq!(counted(&world), world.sent_requests());
+    }
+}
+
+#[test]
+fn replacement_that_never_starts_is_replaced_too() {
+    for (reason, seconds) in [(Reason::NodeLost, 30), (Reason::Starting, 300)] {
+        let mut world = World::new(under_load(60, json!({})));
+        world.advance_seconds(20);
+        world.workers.get_mut(&1).unwrap().end = Some((world.now, None));
+        while world.workers.len() < 3 {
+            if !world.reconcile() {
+                world.advance_time();
+            }
+        }
+        let replacement = world.workers.get_mut(&3).unwrap();
+        let failure = Failure { reason, ..Failure::default() };
+        (replacement.end, replacement.state) = (Some((world.now, None)), WorkerState::Pending(failure));
+        world.advance_seconds(seconds - 1);
+        assert_eq!(world.sending_workers(), 1);
+        world.advance_seconds(10);
+        assert_eq!(world.sending_workers(), 2);
+        world.run_for(DAY);
+        assert_eq!((counted(&world), world.workers.len()), (world.sent_requests(), 4));
     }
 }
 

@@ -22,6 +22,8 @@ pub struct Worker {
     pub end: Option<(DateTime<Utc>, Option<End>)>,
     /// Message with which the script fails when it is stopped.
     pub failure_at_stop: Option<&'static str>,
+    /// What the operator knows about the pod.
+    pub state: WorkerState,
     /// Whether the operator reads the log.
     pub(super) is_followed: bool,
     is_stopping: bool,
@@ -59,7 +61,14 @@ impl World {
         let load = status.loads.iter().find(has_worker).expect("the status is stored before a worker starts");
         let duration = self.plan().loads.iter().find(|plan| plan.name == load.name).unwrap().duration;
         let end = duration.map(|duration| (self.now + duration.as_chrono(), Some(End::Finished)));
-        let new = Worker { started_at: self.now, end, failure_at_stop: None, is_followed: true, is_stopping: false };
+        let new = Worker {
+            started_at: self.now,
+            end,
+            failure_at_stop: None,
+            state: WorkerState::Running,
+            is_followed: true,
+            is_stopping: false,
+        };
         self.workers.entry(number).or_insert(new).is_followed = true;
     }
 
@@ -79,7 +88,7 @@ impl World {
             let (printed, limit) = (worker.ticks_until(self.now), stored.last_tick + BUFFER);
             let ticks = (stored.last_tick + 1..=printed.min(limit)).map(|it| Arc::new(self.tick(worker, it))).collect();
             let (is_full, is_stopping) = (printed >= limit, worker.is_stopping);
-            Some((stored.number, WorkerObservation { state: WorkerState::Running, ticks, is_full, is_stopping }))
+            Some((stored.number, WorkerObservation { state: worker.state.clone(), ticks, is_full, is_stopping }))
         };
         self.run.status.iter().flat_map(soak_api::RunState::workers).filter_map(observe).collect()
     }
