@@ -7,8 +7,11 @@ image:
   digest: ""
   # Pull policy of the image: Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
-# Secrets for the registry, each with a `name`.
+# Secrets for the registry in the namespace of the release, each with a `name`.
 imagePullSecrets: []
+# Secrets with which workers and helpers pull the operator's image, each with a `name`. Create them in each namespace
+# with runs, and in the namespace of the node helpers.
+helperImagePullSecrets: []
 
 # Name of the chart in labels and in the names of objects.
 nameOverride: ""

@@ -116,6 +116,7 @@ impl Operator {
             step_settings: soak_actions::steps::StepSettings {
                 networks: settings.networks.clone(),
                 helper_image: settings.faults.helper_image.clone(),
+                pull_secrets: settings.faults.pull_secrets.clone(),
                 max_workers: Some(settings.max_workers),
                 is_traced: settings.traces.is_some(),
                 secrets: settings.faults.secrets.clone(),

@@ -212,6 +212,7 @@ async fn run(mut options: Options) -> Result<(), StartError> {
                 limits: options.injection_limits.limits(&own_namespace),
                 networks,
                 helper_image: options.helpers.image(),
+                pull_secrets: options.helpers.pull_secrets(),
                 node_helper: options.helpers.node_helpers(),
                 network_policy_enforced: options.helpers.network_policy_enforced,
                 secrets: soak_actions::connection::Secrets::default(),

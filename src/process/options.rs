@@ -213,6 +213,9 @@ pub(super) struct HelperOptions {
     /// Image of the pods for loads, `stress` faults, node faults and artifacts. Defaults to the image of the operator's own pod.
     #[arg(long, env = "SOAK_HELPER_IMAGE", default_value = "")]
     pub(super) helper_image: String,
+    /// Names of the Secrets with which these pods pull the image, separated by commas. They must exist in the namespaces of the pods.
+    #[arg(long, env = "SOAK_HELPER_IMAGE_PULL_SECRETS", default_value = "", value_delimiter = ',')]
+    helper_image_pull_secrets: Vec<String>,
     /// Namespace of the node helpers. Its Pod Security level must allow privileged pods. If empty, node faults are
     /// disabled.
     #[arg(long, env = "SOAK_NODE_HELPER_NAMESPACE", default_value = "")]
@@ -231,10 +234,20 @@ impl HelperOptions {
         (!self.helper_image.is_empty()).then(|| self.helper_image.clone())
     }
 
+    pub(super) fn pull_secrets(&self) -> Vec<String> {
+        let names = self.helper_image_pull_secrets.iter().map(|name| name.trim());
+        names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
+    }
+
     /// Returns the settings of the node helpers, or `None` if node faults are disabled.
     pub(super) fn node_helpers(&self) -> Option<HelperSettings> {
         let (namespace, service_account) = (&self.node_helper_namespace, &self.node_helper_service_account);
         let image = self.image().filter(|_| !namespace.is_empty() && !service_account.is_empty())?;
-        Some(HelperSettings { namespace: namespace.clone(), service_account: service_account.clone(), image })
+        Some(HelperSettings {
+            namespace: namespace.clone(),
+            service_account: service_account.clone(),
+            image,
+            pull_secrets: self.pull_secrets(),
+        })
     }
 }

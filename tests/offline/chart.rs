@@ -102,6 +102,13 @@ fn helm_template_omits_uninstall_hook() {
 }
 
 #[test]
+fn operator_gets_names_of_pull_secrets_for_helpers() {
+    let objects = render("soak-operator", &["--set=helperImagePullSecrets[0].name=a,helperImagePullSecrets[1].name=b"]);
+    let variables = &one(&objects, "Deployment")["spec"]["template"]["spec"]["containers"][0]["env"];
+    assert!(variables.as_array().unwrap().contains(&json!({"name": "SOAK_HELPER_IMAGE_PULL_SECRETS", "value": "a,b"})));
+}
+
+#[test]
 fn several_replicas_require_leader_election() {
     let output = template("soak-operator", &["--set=replicaCount=2,leaderElection.enabled=false"]);
     let message = String::from_utf8_lossy(&output.stderr);

@@ -102,6 +102,14 @@ spec:
             - name: SOAK_WATCH_NAMESPACE
               value: {{ . | quote }}
             {{- end }}
+            {{- with .Values.helperImagePullSecrets }}
+            {{- $names := list }}
+            {{- range . }}
+            {{- $names = append $names .name }}
+            {{- end }}
+            - name: SOAK_HELPER_IMAGE_PULL_SECRETS
+              value: {{ join "," $names | quote }}
+            {{- end }}
             {{- with .Values.networks.denied }}
             - name: SOAK_DENIED_NETWORKS
               value: {{ join "," . | quote }}

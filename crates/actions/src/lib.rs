@@ -11,4 +11,5 @@ pub mod evidence;
 pub mod faults;
 mod log_lines;
 pub mod monitors;
+mod pull_secrets;
 pub mod steps;

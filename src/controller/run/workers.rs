@@ -113,7 +113,7 @@ async fn follow(ctx: Arc<RunContext>, plan: Arc<Plan>, run: Arc<SoakRun>, number
         let assignment = Assignment { run_attempt: status.attempt, number, index, origin, is_judged, user, names };
         let scope = soak_plan::scope(&plan, &run, status);
         match worker_manifest(&supervisor.run, step, &scope, &ctx.step_settings, &assignment) {
-            Ok(manifest) if supervisor.create(&manifest).await => {}
+            Ok(manifest) if supervisor.create(&manifest, &ctx.step_settings.pull_secrets).await => {}
             Ok(_) => return,
             Err(result) => return end(result.failure.unwrap_or_default()),
         }

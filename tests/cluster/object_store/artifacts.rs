@@ -181,7 +181,10 @@ async fn artifacts_are_stored_after_crash_and_without_secrets() {
     operator.kill();
 
     let image = operator_image();
-    let operator = Operator::start_with(&namespace, &["--helper-image", &image]);
+    let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "soak"}, "imagePullSecrets": [{"name": "team"}]});
+    namespace.apply(account).await;
+    let operator =
+        Operator::start_with(&namespace, &["--helper-image", &image, "--helper-image-pull-secrets=platform"]);
     namespace.create_run("files", spec).await;
     let result = "artifacts/c000001/work/good-1/result.json";
     wait_for_file(&bucket, result, "ok").await;
@@ -196,6 +199,8 @@ async fn artifacts_are_stored_after_crash_and_without_secrets() {
                 .any(is_second_step)
         })
         .await;
+    let pod = namespace.pods().list(&kube::api::ListParams::default()).await.unwrap().items.remove(0);
+    assert_eq!(json!(pod.spec.unwrap().image_pull_secrets), json!([{"name": "team"}, {"name": "platform"}]));
     // After a crash, the operator reads and stores all files again.
     operator.kill();
     for (path, _) in bucket.files().into_iter().filter(|(path, _)| path.ends_with(result)) {

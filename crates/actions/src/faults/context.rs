@@ -204,6 +204,8 @@ pub struct FaultSettings {
     pub networks: Networks,
     /// Image of the operator, which stress pods run. `None` disables `stress` faults.
     pub helper_image: Option<String>,
+    /// Names of the Secrets with which pods pull that image.
+    pub pull_secrets: Vec<String>,
     /// Settings for helper pods on nodes. `None` disables the faults that need them.
     pub node_helper: Option<HelperSettings>,
     /// Whether the cluster's network enforces NetworkPolicies. If it is `None`, the installed network plugin decides.

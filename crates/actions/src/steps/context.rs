@@ -76,6 +76,8 @@ pub struct StepSettings {
     pub networks: Networks,
     /// Image of the operator, which also contains the workers of loads and the program that packs artifacts.
     pub helper_image: Option<String>,
+    /// Names of the Secrets with which pods pull that image.
+    pub pull_secrets: Vec<String>,
     /// Maximum number of workers of a load, if the administrator limits it.
     pub max_workers: Option<u32>,
     /// Whether the operator exports spans, so that pods get the variable `TRACEPARENT`.

@@ -6,9 +6,12 @@ use chrono::{SecondsFormat, TimeDelta};
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
-use crate::faults::{
-    FaultContext, FaultKind, InjectionError, object_client, object_ref, restricted_pod,
-    revert::{created, helper},
+use crate::{
+    faults::{
+        FaultContext, FaultKind, InjectionError, object_client, object_ref, restricted_pod,
+        revert::{created, helper},
+    },
+    pull_secrets,
 };
 use soak_api::{
     Reason,
@@ -49,6 +52,7 @@ impl FaultKind for StressFault {
             };
             let mut manifest = pod_manifest(self, image, node, &until.to_rfc3339_opts(SecondsFormat::Millis, true));
             manifest["metadata"] = json!({"namespace": target.namespace});
+            pull_secrets::add(&mut manifest, &ctx.settings.pull_secrets);
             manifest["spec"]["activeDeadlineSeconds"] = json!((until - clock::now() + START_TIMEOUT).num_seconds());
             let affected = Some(object_ref(&target, pod));
             let mut result = created::entry_with_preview(ctx, manifest.clone(), index, affected.clone()).await;

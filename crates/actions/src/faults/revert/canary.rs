@@ -14,6 +14,7 @@ use crate::{
         FaultContext, InjectionError, injected, object_client, object_ref, permissions_for, restricted_pod,
         selection::addresses,
     },
+    pull_secrets,
 };
 use soak_api::{
     Reason,
@@ -65,7 +66,9 @@ pub(super) async fn plan(ctx: &FaultContext<'_>, targets: &[DynamicObject]) -> R
     });
     let name = created::object_name(ctx, 0).replace("soak-", "soak-canary-");
     let mut entries = Vec::new();
-    for mut manifest in [policy, pod_manifest(image, node, &address)] {
+    let mut canary = pod_manifest(image, node, &address);
+    pull_secrets::add(&mut canary, &ctx.settings.pull_secrets);
+    for mut manifest in [policy, canary] {
         manifest["metadata"] = json!({"name": name, "namespace": target.namespace});
         match created::entry(ctx, manifest, 0, Some(object_ref(&target, pod))).await {
             Ok(entry) => entries.push(JournalEntry { is_canary: true, ..entry }),
@@ -113,7 +116,10 @@ fn evaluate_pod(pod: &DynamicObject, is_late: bool) -> EntryObservation {
             return EntryObservation::Failed { reason: Reason::NoEffect, message: message.into() };
         }
         (Some(code), _) => format!("the canary pod exited with code {code}"),
-        (None, Some(error)) => format!("the canary pod can't start: {error}"),
+        (None, Some(error)) => {
+            let reason = state["waiting"]["reason"].as_str().unwrap_or_default();
+            format!("the canary pod can't start: {}", pull_secrets::explain(reason, error))
+        }
         (None, None) if is_late => "the canary pod did not finish in time".into(),
         (None, None) => {
             return EntryObservation::Retrying { message: "a canary pod tests whether policies are enforced".into() };
@@ -157,6 +163,7 @@ mod tests {
         assert_eq!(result(creating.clone(), false), "waiting");
         assert_eq!(result(creating, true), "effect not verified: the canary pod did not finish in time");
         let no_image = json!({"waiting": {"reason": "ErrImagePull", "message": "denied"}});
-        assert_eq!(result(no_image, false), "effect not verified: the canary pod can't start: denied");
+        let cause = pull_secrets::explain("ErrImagePull", "denied");
+        assert_eq!(result(no_image, false), format!("effect not verified: the canary pod can't start: {cause}"));
     }
 }

@@ -10,6 +10,7 @@ use crate::{
         revert::{canary, network_policy},
         revert_failure,
     },
+    pull_secrets,
 };
 use soak_api::{
     Reason,
@@ -17,6 +18,7 @@ use soak_api::{
     status::injection::{FaultObject, JournalEntry, ObjectRef, RevertAction},
 };
 use soak_expr::{Condition, ExprError, Scope};
+use soak_helper::PROGRAM;
 use soak_net::cluster::{
     error::{ApiFailure, Class},
     kinds::uid,
@@ -254,8 +256,12 @@ fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
         }
         Some(_) => {
             let mut waiting = declared_containers::statuses(object).map(|container| &container["state"]["waiting"]);
-            let reason = waiting.find_map(|it| it["message"].as_str().or(it["reason"].as_str()));
-            let cause = reason.map_or_else(String::new, |it| format!(": {it}"));
+            let is_helper = object.data["spec"]["containers"][0]["command"][0] == PROGRAM;
+            let cause = waiting.find_map(|it| match (it["reason"].as_str(), it["message"].as_str()) {
+                (Some(reason), Some(message)) if is_helper => Some(pull_secrets::explain(reason, message)),
+                (reason, message) => message.or(reason).map(str::to_owned),
+            });
+            let cause = cause.map_or_else(String::new, |it| format!(": {it}"));
             EntryObservation::Retrying { message: format!("{title} is not running yet{cause}") }
         }
     }

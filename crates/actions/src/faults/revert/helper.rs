@@ -42,6 +42,8 @@ pub struct HelperSettings {
     pub service_account: String,
     /// Image of the operator.
     pub image: String,
+    /// Names of the Secrets with which pods pull that image.
+    pub pull_secrets: Vec<String>,
 }
 
 /// Request of a fault to a helper.
@@ -168,7 +170,7 @@ async fn helper_client(
     settings: &HelperSettings,
     name: &str,
 ) -> Result<ObjectClient, ApiFailure> {
-    let HelperSettings { namespace, service_account, image: _ } = settings;
+    let HelperSettings { namespace, service_account, image: _, pull_secrets: _ } = settings;
     let account = Account { namespace: namespace.clone(), name: service_account.clone() };
     let client = ctx.cluster.clients.client(&account);
     let client = client.map_err(|error| ApiFailure::definite(Class::Invalid, error.to_string()))?;

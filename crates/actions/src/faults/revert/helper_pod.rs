@@ -6,7 +6,7 @@ use kube::Resource;
 use serde_json::{Value, json};
 
 use super::helper::HelperSettings;
-use crate::faults::InjectionIdentity;
+use crate::{faults::InjectionIdentity, pull_secrets};
 use soak_api::{
     names::{OPERATOR_FIELD_MANAGER, label},
     status::injection::{FaultFigures, HelperTask},
@@ -68,7 +68,7 @@ pub(crate) fn manifest(settings: &HelperSettings, spec: &HelperPodSpec<'_>) -> V
             "periodSeconds": 1, "timeoutSeconds": 5, "successThreshold": 1, "failureThreshold": 1,
         });
     }
-    json!({
+    let mut pod = json!({
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {
@@ -93,7 +93,9 @@ pub(crate) fn manifest(settings: &HelperSettings, spec: &HelperPodSpec<'_>) -> V
             "tolerations": [{"operator": "Exists"}],
             "containers": [container],
         },
-    })
+    });
+    pull_secrets::add(&mut pod, &settings.pull_secrets);
+    pod
 }
 
 fn target_arguments(spec: &HelperPodSpec<'_>) -> Vec<String> {
@@ -215,7 +217,9 @@ pub(crate) fn evaluate_pod(pod: &Pod) -> HelperPodState {
     }
     let name = pod.meta().name.clone().unwrap_or_default();
     let message = match state.waiting.and_then(|it| it.reason.map(|reason| (reason, it.message))) {
-        Some((reason, Some(message))) => format!("helper pod {name}: {reason}: {message}"),
+        Some((reason, Some(message))) => {
+            format!("helper pod {name}: {reason}: {}", pull_secrets::explain(&reason, &message))
+        }
         Some((reason, None)) => format!("helper pod {name}: {reason}"),
         None if state.running.is_some() => format!("helper pod {name} is running, but the fault is not active yet"),
         None => format!("helper pod {name} is {phase}"),

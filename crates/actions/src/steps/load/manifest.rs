@@ -9,7 +9,10 @@ use super::{
 };
 use crate::steps::{
     objects::manifest::coerce_to_string,
-    pod::manifest::{self, FILES_PATH, MAX_FILES_BYTES, PodParts},
+    pod::{
+        manifest::{self, FILES_PATH, MAX_FILES_BYTES, PodParts},
+        state::INSTALL_CONTAINER,
+    },
 };
 use soak_api::{
     Reason,
@@ -204,7 +207,7 @@ fn default_template(spec: &LoadSpec, operator_image: &str, selector: &Value, scr
         let (program, resources) = (format!("{PROGRAM_DIRECTORY}{PROGRAM}"), resources("128Mi", "2", "1Gi"));
         pod["containers"][0] = container("main", &script.image, command(&program), resources.clone());
         pod["initContainers"] =
-            json!([container("soak-install", operator_image, json!([PROGRAM, "install", program]), resources)]);
+            json!([container(INSTALL_CONTAINER, operator_image, json!([PROGRAM, "install", program]), resources)]);
         add_volumes(&mut pod, script);
         if !sets_user(spec) {
             pod["securityContext"]["runAsUser"] = script_user.into();

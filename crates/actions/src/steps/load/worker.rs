@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::{
     sync::Notify,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 use tracing::warn;
 
@@ -27,7 +27,7 @@ use super::{
     manifest::{DEADLINE_FILE, new_deadline},
     secrets,
 };
-use crate::steps::pod::state;
+use crate::{pull_secrets, steps::pod::state};
 use soak_analysis::load::Tick;
 use soak_api::{Reason, checkpoint::Failure, names::label};
 use soak_limits::clock;
@@ -48,6 +48,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Time without a line after which the log is opened again.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time in which a working kubelet accepts a pod.
+const ACCEPT_TIMEOUT: Duration = Duration::from_secs(15);
 /// Interval in which the deadline of a worker is extended.
 const RENEWAL_INTERVAL: Duration = Duration::from_mins(30);
 /// Time before the last known tick from which a log is read again, in milliseconds. The clock of the node can have been adjusted.
@@ -129,14 +131,13 @@ struct Position {
 
 impl Supervisor {
     /// Creates the pod. Its name is unique, so a repeated request never creates a second one. Returns whether the pod exists.
-    pub async fn create(&self, manifest: &Value) -> bool {
-        let request = || {
-            let body = serde_json::to_vec(manifest).unwrap_or_default();
-            let path = format!("/api/v1/namespaces/{}/pods", self.run.namespace);
-            kube::core::Request::new(path).create(&PostParams::default(), body).map_err(kube::Error::BuildRequest)
-        };
+    pub async fn create(&self, manifest: &Value, pull_secrets: &[String]) -> bool {
         let create = async || -> Result<(), ApiFailure> {
-            logs::pods(&self.cluster, &self.run)?.into_client().request_text(request()?).await?;
+            let (client, namespace) = (logs::pods(&self.cluster, &self.run)?.into_client(), &self.run.namespace);
+            let manifest = pull_secrets::add_to_defaults(&client, namespace, manifest.clone(), pull_secrets).await?;
+            let pods = kube::core::Request::new(format!("/api/v1/namespaces/{namespace}/pods"));
+            let request = pods.create(&PostParams::default(), manifest.to_string().into_bytes());
+            client.request_text(request.map_err(kube::Error::BuildRequest)?).await?;
             Ok(())
         };
         loop {
@@ -174,7 +175,7 @@ impl Supervisor {
     }
 
     async fn read_until_end(&self, mut position: Position) -> Failure {
-        let mut misses = 0_u32;
+        let (mut misses, mut scheduled_at) = (0_u32, None);
         loop {
             let Some(pod) = self.find_pod() else {
                 // The watch usually reports a new pod within this time.
@@ -205,7 +206,12 @@ impl Supervisor {
             }
             match state::evaluate(&pod, &[], true, clock::now()) {
                 StepObservation::Finished(result) => return describe_end(result.failure, position.number > 0),
-                StepObservation::Pending { reason, message } => {
+                StepObservation::Pending { mut reason, mut message } => {
+                    if let Some(node) = pod.node.as_ref().filter(|_| pod.started_at.is_none())
+                        && scheduled_at.get_or_insert_with(Instant::now).elapsed() > ACCEPT_TIMEOUT
+                    {
+                        (reason, message) = (Reason::NodeLost, format!("node {node} has not accepted the pod"));
+                    }
                     self.set_state(WorkerState::Pending(Failure { reason, message, ..Failure::default() }));
                 }
                 _ => {}

@@ -25,6 +25,7 @@ use super::{
     },
     preflight::dry_run::{self, DryRunError},
 };
+use crate::pull_secrets;
 use manifest::PodParts;
 use soak_api::{
     Reason, renames,
@@ -138,19 +139,29 @@ pub(super) async fn pod_client(ctx: &StepContext<'_>) -> Result<ObjectClient, Ob
 
 impl StepKind for PodStep {
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
-        let manifest = match manifest(ctx, self) {
+        let mut manifest = match manifest(ctx, self) {
             Ok(manifest) => manifest,
             Err(result) => return StartedStep::finished(result),
+        };
+        // No request has created the pod, so the attempt is lost and the engine starts another one.
+        let lost = |failure: ApiFailure| {
+            let handle = StepHandle { create_error: Some(failure.message), ..StepHandle::default() };
+            StartedStep::with_handle(StepObservation::Unknown, handle)
         };
         let target = match pod_client(ctx).await {
             Ok(target) => target,
             Err(ObjectError::Invalid(result)) => return StartedStep::finished(result),
-            // No request was sent, so the attempt is lost and the engine starts another one.
-            Err(ObjectError::Request(failure)) => {
-                let handle = StepHandle { create_error: Some(failure.message), ..StepHandle::default() };
-                return StartedStep::with_handle(StepObservation::Unknown, handle);
-            }
+            Err(ObjectError::Request(failure)) => return lost(failure),
         };
+        if self.artifacts.is_some() {
+            let (namespace, names) = (&ctx.run.namespace, &ctx.settings.pull_secrets);
+            match pull_secrets::add_to_defaults(&target.client, namespace, manifest.clone(), names).await {
+                Ok(complete) => manifest = complete,
+                Err(failure) if failure.class.is_transient() => return lost(failure),
+                // The real request gets the same rejection.
+                Err(_) => {}
+            }
+        }
         let is_ours = |object: &DynamicObject| create::is_owned(ctx, object);
         match create::create_once(&target, &manifest, StepHandle::default(), is_ours).await {
             Ok((_, handle)) => StartedStep::with_handle(

@@ -3,10 +3,13 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::outputs_file;
-use soak_api::{Reason, checkpoint::OutputValue};
+use crate::pull_secrets;
+use soak_api::{Reason, checkpoint::OutputValue, names::ARTIFACTS_CONTAINER};
 use soak_net::cluster::pods::{ContainerState, ContainerSummary, PodSummary};
 use soak_plan::{StepObservation, StepResult};
 
+/// Init container that copies the operator's program into the worker of a script.
+pub(crate) const INSTALL_CONTAINER: &str = "soak-install";
 /// Time after the start of the pod from which an image that can't be pulled fails the step.
 const PULL_GRACE: TimeDelta = TimeDelta::seconds(30);
 /// Time after the start of the pod from which a missing Secret or ConfigMap fails the step.
@@ -319,12 +322,15 @@ fn evaluate_waiting_pod(pod: &PodSummary, now: DateTime<Utc>) -> StepObservation
         ContainerState::Waiting { reason, message }
             if !matches!(reason.as_str(), "" | "PodInitializing" | "ContainerCreating") =>
         {
-            Some((waiting_reason(reason), message))
+            Some((container, waiting_reason(reason), message))
         }
         _ => None,
     });
-    if let Some((reason, message)) = blocked {
-        let message = first_line(message);
+    if let Some((container, reason, message)) = blocked {
+        let mut message = first_line(message);
+        if runs_operator_image(pod, container) {
+            message = pull_secrets::explain(reason, &message);
+        }
         let result = match reason {
             "InvalidImageName" | "ErrImageNeverPull" => Some(StepResult::failed(reason, message.clone())),
             "ImagePullBackOff" if now - started_at >= PULL_GRACE => {
@@ -359,6 +365,12 @@ fn evaluate_waiting_pod(pod: &PodSummary, now: DateTime<Utc>) -> StepObservation
         }
         None => StepObservation::Pending { reason: Reason::Starting, message: String::new() },
     }
+}
+
+fn runs_operator_image(pod: &PodSummary, container: &ContainerSummary) -> bool {
+    let has_script = pod.init_containers.iter().any(|init| init.name == INSTALL_CONTAINER);
+    let is_generator = pod.worker.is_some() && !has_script && pod.main_container.as_ref() == Some(container);
+    is_generator || [INSTALL_CONTAINER, ARTIFACTS_CONTAINER].contains(&container.name.as_str())
 }
 
 /// Returns one reason for all problems with a registry. The kubelet alternates between them, but runs compare the reasons of their cycles.

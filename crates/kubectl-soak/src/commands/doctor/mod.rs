@@ -1,5 +1,7 @@
 //! Diagnosis of runs that don't start. It changes nothing in the cluster, and needs no working operator.
 
+mod operator;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Write,
@@ -8,9 +10,8 @@ use std::{
 
 use anstyle::AnsiColor;
 use k8s_openapi::api::{
-    apps::v1::Deployment,
     authorization::v1::SubjectAccessReview,
-    core::v1::{Node, Pod, PodSpec, ResourceQuota},
+    core::v1::{Node, Pod, ResourceQuota},
 };
 use kube::{
     Api, ResourceExt,
@@ -47,8 +48,6 @@ use soak_net::cluster::{
 };
 use soak_plan::{Plan, permissions::Necessity};
 
-/// Label of the operator's Deployment and pods, which doesn't depend on the name of the release.
-const OPERATOR: &str = "app.kubernetes.io/part-of=soak-operator";
 /// Time in which a working operator writes the first status of a run.
 const REACTION_SECONDS: i64 = 10;
 /// Reasons of steps whose pods can't start.
@@ -112,7 +111,8 @@ pub async fn doctor(cluster: &Cluster, run: Option<&str>, format: Option<DataFor
         }
         Err(error) => return Err(error.into()),
         Ok(runs) => {
-            checks.push(("operator", check_operator(cluster, &runs).await));
+            checks.push(("operator", operator::check(cluster, &runs).await));
+            checks.push(("images", operator::check_pull_secrets(cluster).await));
             checks.push(("policy", check_policy(cluster).await));
             checks.push(("permissions", check_permissions(cluster).await));
             checks.push(("accounts", Box::pin(check_accounts(cluster, &runs)).await));
@@ -159,75 +159,6 @@ fn or_healthy(problems: impl IntoIterator<Item = Finding>, message: &str) -> Vec
     if problems.is_empty() { vec![Finding::new(State::Healthy, message)] } else { problems }
 }
 
-fn pod_spec(deployment: &Deployment) -> Option<&PodSpec> {
-    deployment.spec.template.spec.as_ref()
-}
-
-fn watches(operator: &Deployment, namespace: &str) -> bool {
-    let containers = pod_spec(operator).into_iter().flat_map(|spec| &spec.containers);
-    let variable = containers.flat_map(|it| it.env.iter().flatten()).find(|it| it.name == "SOAK_WATCH_NAMESPACE");
-    variable.and_then(|it| it.value.as_deref()).is_none_or(|watched| watched.is_empty() || watched == namespace)
-}
-
-async fn check_operator(cluster: &Cluster, runs: &[SoakRun]) -> Findings {
-    let namespace = cluster.namespace();
-    let mut operators = Vec::new();
-    for deployment in list::<Deployment>(&Api::all(cluster.client()), OPERATOR).await? {
-        // Tenants can set the label, but they can't grant permissions in the whole cluster.
-        let access = json!({"verb": "get", "group": "apiextensions.k8s.io", "resource": "customresourcedefinitions"});
-        if watches(&deployment, namespace) && is_allowed(cluster, &deployment, access).await? {
-            operators.push(deployment);
-        }
-    }
-    let none = format!("No Deployment of the operator watches namespace {namespace}");
-    let finding = match &operators[..] {
-        [operator] => check_deployment(cluster, operator).await?,
-        [] if runs.iter().any(|run| run.status.as_ref().is_some_and(|status| status.attempt > 0)) => {
-            Finding::new(State::Unknown, format!("{none}; the operator was removed, or runs outside the cluster"))
-        }
-        [] => Finding::problem(none, "Install the chart, or change its value `watchNamespace`"),
-        several => Finding::problem(
-            format!("{} Deployments of the operator watch namespace {namespace}", several.len()),
-            "Set a different `watchNamespace` in each release",
-        ),
-    };
-    Ok(vec![finding])
-}
-
-/// Checks that an operator is ready, and that it can act in the namespace of the runs.
-async fn check_deployment(cluster: &Cluster, operator: &Deployment) -> Result<Finding, ClusterError> {
-    let (name, namespace, tenant) =
-        (operator.name_any(), operator.namespace().unwrap_or_default(), cluster.namespace());
-    let title = format!("Deployment {namespace}/{name}");
-    if operator.status.as_ref().and_then(|status| status.ready_replicas).unwrap_or(0) == 0 {
-        let pods: Vec<Pod> = list(&Api::namespaced(cluster.client(), &namespace), OPERATOR).await.unwrap_or_default();
-        let cause = pods.iter().find_map(waiting_cause).map(|cause| format!(": {cause}")).unwrap_or_default();
-        let fix = format!("Read `kubectl describe deployments,pods -n {namespace} -l {OPERATOR}`");
-        return Ok(Finding::problem(format!("{title} has no ready pod{cause}"), fix));
-    }
-    let account = service_account(operator);
-    let access = json!({"verb": "impersonate", "resource": "serviceaccounts", "namespace": tenant});
-    if is_allowed(cluster, operator, access).await? {
-        return Ok(Finding::new(State::Healthy, format!("{title} is ready and can act in namespace {tenant}")));
-    }
-    Ok(Finding::problem(
-        format!("{title} can't impersonate the service accounts of namespace {tenant}"),
-        format!(
-            "kubectl create rolebinding {name} -n {tenant} --clusterrole={name}-tenant --serviceaccount={namespace}:{account}"
-        ),
-    ))
-}
-
-fn service_account(deployment: &Deployment) -> &str {
-    pod_spec(deployment).and_then(|spec| spec.service_account_name.as_deref()).unwrap_or("default")
-}
-
-/// Returns whether the service account of a Deployment has a permission.
-async fn is_allowed(cluster: &Cluster, deployment: &Deployment, access: Value) -> Result<bool, ClusterError> {
-    let namespace = deployment.namespace().unwrap_or_default();
-    is_account_allowed(cluster, &namespace, service_account(deployment), access).await
-}
-
 async fn is_account_allowed(
     cluster: &Cluster,
     namespace: &str,
@@ -242,14 +173,6 @@ async fn is_account_allowed(
     let review: SubjectAccessReview = serde_json::from_value(review).map_err(kube::Error::SerdeError)?;
     let review = Api::all(cluster.client()).create(&PostParams::default(), &review).await?;
     Ok(review.status.is_some_and(|status| status.allowed))
-}
-
-/// Returns why a pod has no node, or why one of its containers doesn't run.
-fn waiting_cause(pod: &Pod) -> Option<String> {
-    let status = pod.status.as_ref()?;
-    let mut containers = status.container_statuses.iter().flatten();
-    let waiting = containers.find_map(|it| it.state.as_ref()?.waiting.as_ref()?.message.clone());
-    waiting.or_else(|| status.conditions.iter().flatten().find(|it| it.type_ == "PodScheduled")?.message.clone())
 }
 
 /// Creates a run that only the admission policy rejects, in a server-side dry run. Tenants can't read the policy itself.

@@ -25,6 +25,7 @@ fn helper_manifest(task: &HelperTask, command: HelperCommand) -> Value {
         namespace: "helpers".into(),
         service_account: "helper".into(),
         image: "localhost/soak-operator:dev".into(),
+        pull_secrets: Vec::new(),
     };
     let now = DateTime::from_timestamp(1_700_000_000, 0).unwrap();
     let (injection, duration) = (identity(), Some(TimeDelta::seconds(20)));
@@ -166,7 +167,9 @@ fn fault_is_active_while_helper_pod_is_ready() {
     let pulling = with(false, json!({"waiting": {"reason": "ErrImagePull", "message": "no such image"}}));
     assert_eq!(
         evaluate_pod(&pulling),
-        HelperPodState::Pending { message: "helper pod h: ErrImagePull: no such image".into() }
+        HelperPodState::Pending {
+            message: format!("helper pod h: ErrImagePull: {}", pull_secrets::explain("ErrImagePull", "no such image"))
+        }
     );
     assert!(matches!(evaluate_pod(&pod(&json!({"phase": "Pending"}))), HelperPodState::Pending { .. }));
 }

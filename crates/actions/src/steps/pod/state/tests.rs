@@ -226,6 +226,18 @@ fn each_pod_failure_has_its_reason() {
 }
 
 #[test]
+fn only_pull_of_operator_image_names_chart_value() {
+    let names_value = |pod: &PodSummary| matches!(evaluate(pod, at(10)), StepObservation::Pending { message, .. } if message.contains("helperImagePullSecrets"));
+    let step = pod(&main_state(&json!({"waiting": {"reason": "ErrImagePull", "message": "denied"}})), None);
+    let generator = PodSummary { worker: Some((1, 1)), ..step.clone() };
+    let install = ContainerSummary { name: INSTALL_CONTAINER.into(), ..step.main_container.clone().unwrap() };
+    let installed = ContainerSummary { state: ContainerState::Running { since: None }, ..install.clone() };
+    let script = |init| PodSummary { init_containers: Box::new([init]), ..generator.clone() };
+    assert!(names_value(&generator) && names_value(&script(install)));
+    assert!(!names_value(&step) && !names_value(&script(installed)));
+}
+
+#[test]
 fn image_pull_error_fails_step_after_grace_period() {
     for reason in ["ErrImagePull", "ImagePullBackOff"] {
         let pulling = pod(&main_state(&json!({"waiting": {"reason": reason, "message": "no such image"}})), None);
