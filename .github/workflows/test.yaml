@@ -34,6 +34,7 @@ jobs:
           echo "$RUNNER_TEMP/tools/bin" >>"$GITHUB_PATH"
       - uses: actions/setup-go@v6
         with: {go-version: "1.26", cache-dependency-path: tools/xtask/go/*/go.sum}
+      - run: docker buildx build --check .
       - run: cargo xtask test lint
       - run: cargo xtask test audit
       - run: cargo xtask test unit

@@ -2,7 +2,7 @@
 
 use std::{
     env, fs,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
     time::Instant,
 };
@@ -76,7 +76,7 @@ pub struct Options {
     /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
     #[arg(long, default_value = "bench")]
     cluster: String,
-    /// Don't measure the size of the image in `start`. Building the image takes minutes.
+    /// Don't measure the size of the image in `start`.
     #[arg(long)]
     no_image: bool,
     /// Number of active runs in `scale` and `recovery`. Defaults to 10,000.
@@ -90,7 +90,7 @@ pub struct Options {
     manifest: Option<String>,
     /// CSV file with measured durations of equal runs, for `verdicts`. Each line is `BENCHMARK,FORK,VALUE,...`, with values around 1.
     #[arg(long, value_name = "FILE")]
-    data: Option<std::path::PathBuf>,
+    data: Option<PathBuf>,
 }
 
 impl Options {
@@ -114,13 +114,9 @@ pub fn run(options: &Options) -> Result<()> {
         },
     };
     let uses_cluster = names.iter().any(|name| needs_cluster(name));
-    if !names.iter().all(|name| WITHOUT_RELEASE.contains(name)) {
-        eprintln!("building the release");
-        // With only one of the packages, dependencies would have other features and be built again.
-        let build = ["build", "--quiet", "--profile=dist", "--package=soak-bench", "--package=soak-operator"];
-        // In `load`, only the worker is measured.
-        let only_operator = (names == [LOAD]).then_some("--bin=soak-operator");
-        workspace::run("cargo", &[&build, only_operator.as_slice()].concat(), &[])?;
+    // In `load`, only the worker is measured.
+    if !names.iter().all(|name| WITHOUT_RELEASE.contains(name) || *name == LOAD) {
+        workspace::run("cargo", &["build", "--release", "--package=soak-bench"], &[])?;
     }
     let cluster = if uses_cluster {
         // `long-run` starts no pods, so a cluster of any mode will do.
@@ -169,7 +165,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
         }
         (FIDELITY, _) => return last_line(fidelity_command()?),
         (LOAD, _) => {
-            let mut command = load_command(&workspace::target().join("dist/soak-operator"))?;
+            let mut command = load_command(&released_operator()?)?;
             command.arg("--compare-with").args([tools::path("vegeta")?, tools::oha()?, tools::debian("wrk")?]);
             return last_line(command);
         }
@@ -180,11 +176,10 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
         (manifests::NAME, Some(cluster)) => return manifests::run(cluster, options.manifest.as_deref()),
         _ => {}
     }
-    let release = workspace::target().join("dist");
-    let mut command = Command::new(release.join("soak-bench"));
+    let mut command = Command::new(workspace::target().join("release/soak-bench"));
     command.arg(name);
     if let Some(cluster) = cluster.filter(|_| needs_cluster(name)) {
-        command.arg("--kubeconfig").arg(&cluster.kubeconfig).arg("--operator").arg(release.join("soak-operator"));
+        command.arg("--kubeconfig").arg(&cluster.kubeconfig).arg("--operator").arg(released_operator()?);
     }
     if name == "start" && !options.no_image {
         command.arg("--image").arg(operator_image::released()?);
@@ -206,6 +201,10 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
         command.args(["--cycles", &cycles.to_string()]);
     }
     last_line(command)
+}
+
+fn released_operator() -> Result<PathBuf> {
+    Ok(workspace::released_files()?.join("soak-operator"))
 }
 
 /// Compares the counts and percentiles of a worker for development with exact ones, and its verdicts with those of k6 and Locust.

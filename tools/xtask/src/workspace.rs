@@ -59,25 +59,11 @@ const fn build_arguments(name: &str) -> [&str; 6] {
     ["build", "--workspace", "--bin", name, "--test", "offline"]
 }
 
-/// Builds the static operator of the released image and returns its path.
-pub fn released_operator() -> Result<PathBuf> {
-    const TARGET: &str =
-        if cfg!(target_arch = "aarch64") { "aarch64-unknown-linux-gnu" } else { "x86_64-unknown-linux-gnu" };
-    let arguments = [
-        "build",
-        "--quiet",
-        "--profile",
-        "dist",
-        "--target",
-        TARGET,
-        "--package",
-        "soak-operator",
-        "--bin",
-        "soak-operator",
-    ];
-    // The musl target is not needed: glibc supports static linking, and resolves names without further files since 2.34.
-    run("cargo", &arguments, &[("RUSTFLAGS", "-C target-feature=+crt-static")])?;
-    Ok(target().join(TARGET).join("dist/soak-operator"))
+/// Builds the files of the released image as the `Dockerfile` does, and returns their directory.
+pub fn released_files() -> Result<PathBuf> {
+    let (architecture, directory) = (crate::images::image::ARCHITECTURE, target().join("image-files"));
+    run("bash", &["release/image-files.sh", architecture, &directory.to_string_lossy()], &[])?;
+    Ok(directory)
 }
 
 /// Reads a file of the checkout.

@@ -113,6 +113,8 @@ mod tests {
             let version = found.get(2).map(|it| format!("={}", it.as_str())).unwrap_or_default();
             assert!(workflow.contains(&format!(" {}{version}", &found[1])), "the workflow lacks {}", &found[0]);
         }
+        let base_image = format!(" rust:{}-", env!("CARGO_PKG_RUST_VERSION"));
+        assert!(workspace::read("Dockerfile").unwrap().contains(&base_image));
         let pinned = format!("RUSTUP_TOOLCHAIN: \"{}\"", env!("CARGO_PKG_RUST_VERSION"));
         assert!(
             workflow.contains(&pinned) && workspace::read(".github/workflows/release.yaml").unwrap().contains(&pinned)

@@ -17,7 +17,7 @@ use tar::{Builder, EntryType, Header};
 use crate::tools;
 
 /// Architecture of this machine, whose programs the images contain.
-const ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+pub const ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
 
 enum Entry {
     File { source: PathBuf, mode: u32 },

@@ -11,6 +11,7 @@ use crate::{
 
 /// Name of the image.
 pub const REFERENCE: &str = "localhost/soak-operator:dev";
+const AUTHORITIES: &str = "etc/ssl/certs/ca-certificates.crt";
 
 /// Returns the option with which an operator outside of the cluster uses the image for helpers and workers.
 pub fn option() -> String {
@@ -19,20 +20,22 @@ pub fn option() -> String {
 
 /// Builds the image from the development build, and returns the path of the OCI archive.
 pub fn for_tests() -> Result<PathBuf> {
-    build(ImageSpec::new(REFERENCE).program(&workspace::binary("soak-operator")?, "soak-operator")?)
+    let mut spec = ImageSpec::new(REFERENCE).program(&workspace::binary("soak-operator")?, "soak-operator")?;
+    // `http` steps to public servers need the public certificate authorities.
+    let authorities = Path::new("/").join(AUTHORITIES);
+    if authorities.exists() {
+        spec = spec.file(&authorities, AUTHORITIES, 0o644);
+    }
+    build(spec)
 }
 
 /// Builds the image for releases with a static binary, and returns the path of the OCI archive.
 pub fn released() -> Result<PathBuf> {
-    build(ImageSpec::new(REFERENCE).file(&workspace::released_operator()?, "soak-operator", 0o755))
+    let files = workspace::released_files()?;
+    let spec = ImageSpec::new(REFERENCE).file(&files.join("soak-operator"), "soak-operator", 0o755);
+    build(spec.file(&files.join(AUTHORITIES), AUTHORITIES, 0o644))
 }
 
-fn build(mut spec: ImageSpec) -> Result<PathBuf> {
-    spec = spec.entrypoint(&["/soak-operator"]).user(65_532);
-    // `http` steps to public servers need the public certificate authorities.
-    let authorities = Path::new("/etc/ssl/certs/ca-certificates.crt");
-    if authorities.exists() {
-        spec = spec.file(authorities, "etc/ssl/certs/ca-certificates.crt", 0o644);
-    }
-    image::build(&spec)
+fn build(spec: ImageSpec) -> Result<PathBuf> {
+    image::build(&spec.entrypoint(&["/soak-operator"]).user(65_532))
 }
