@@ -110,6 +110,9 @@ enum ClusterCommand {
         /// Start only the control plane, without a node.
         #[arg(long, conflicts_with = "simulated")]
         control_plane: bool,
+        /// Number of real nodes, each with its own network namespace and zone. Defaults to 1.
+        #[arg(long, conflicts_with_all = ["simulated", "control_plane"], value_parser = clap::value_parser!(u8).range(1..=i64::from(cluster::MAX_NODES)))]
+        nodes: Option<u8>,
     },
     /// Stop and delete a cluster.
     Down {
@@ -221,13 +224,13 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
 
 fn run_cluster(command: ClusterCommand) -> Result<()> {
     match command {
-        ClusterCommand::Up { name, simulated, control_plane } => {
+        ClusterCommand::Up { name, simulated, control_plane, nodes } => {
             let mode = match (simulated, control_plane) {
                 (true, _) => Some(cluster::Mode::Simulated),
                 (_, true) => Some(cluster::Mode::ControlPlane),
-                _ => None,
+                _ => nodes.map(|_| cluster::Mode::Node),
             };
-            println!("{}", cluster::up(&cluster::Options { name, mode })?.kubeconfig.display());
+            println!("{}", cluster::up(&cluster::Options { name, mode, nodes })?.kubeconfig.display());
         }
         ClusterCommand::Down { all: true, .. } => cluster::down_all()?,
         ClusterCommand::Down { name, .. } => cluster::down(&name)?,

@@ -92,7 +92,7 @@ impl Machine for cluster::Running {
 /// Returns an error if the cluster does not start, a rule is violated, or a disabled guard is not detected.
 pub fn run(options: &Options) -> Result<()> {
     let mode = if options.node { cluster::Mode::Node } else { cluster::Mode::Simulated };
-    let cluster = cluster::up(&cluster::Options { name: options.cluster.clone(), mode: Some(mode) })?;
+    let cluster = cluster::up(&cluster::Options { name: options.cluster.clone(), mode: Some(mode), nodes: None })?;
     operator::install_crds(&Kubectl::new(&cluster.kubectl, &cluster.kubeconfig))?;
     let directory = workspace::target().join("faults");
     fs::create_dir_all(&directory)?;

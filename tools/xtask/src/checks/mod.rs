@@ -6,5 +6,6 @@ mod installation;
 mod integrations;
 pub(crate) mod linters;
 pub(crate) mod mutants;
+mod nodes;
 pub(crate) mod suite;
 pub(crate) mod text;

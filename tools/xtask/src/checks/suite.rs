@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::{
     bench,
-    checks::{audit, faults, installation, integrations, linters, text},
+    checks::{audit, faults, installation, integrations, linters, nodes, text},
     cluster::{self, Running},
     examples::{ci_soak, hub_switchover, leaks, nights, raft, search, web_service},
     generate,
@@ -69,6 +69,8 @@ enum Group {
     Chart,
     /// The packaged chart, and the plugin from the last commit, outside of the checkout. Without a group, only `--all` includes it.
     Installation,
+    /// The packaged chart and the released image on three nodes, with a private registry and lost nodes. Without a group, only `--all` includes it. The last line is JSON.
+    Nodes,
     /// Attacks by hostile tenants and servers. The last line is JSON.
     Hostile,
     /// The fault campaign. Without a group, only `--all` also runs it with disabled guards. The last line is JSON.
@@ -86,7 +88,7 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the integrations, the dashboards, the installation, the chart on older versions of Kubernetes, the examples ci-soak, hub-switchover, nights, raft-resilience, search and web-service, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the integrations, the dashboards, the installation, several nodes, the chart on older versions of Kubernetes, the examples ci-soak, hub-switchover, nights, raft-resilience, search and web-service, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
     pub all: bool,
 }
@@ -117,6 +119,7 @@ pub fn run(options: &Options) -> Result<()> {
         Some(Group::Dashboards) => with_cluster(CLUSTER, options, |cluster| dashboards(environment(cluster)?)),
         Some(Group::Chart) => with_cluster(CHART_CLUSTER, options, |cluster| chart(cluster, filter)),
         Some(Group::Installation) => install_on_new_cluster(options),
+        Some(Group::Nodes) => on_several_nodes(options),
         Some(Group::Hostile) => with_cluster(CLUSTER, options, |cluster| hostile(filter, &environment(cluster)?)),
         Some(Group::Faults) => campaign(options),
     }
@@ -157,6 +160,7 @@ fn all(options: &Options) -> Result<()> {
         with_cluster(INTEGRATIONS_CLUSTER, options, |cluster| part("integrations", || integrations(cluster, None)))?;
         OLDER_KUBERNETES.into_iter().try_for_each(chart_on)?;
         install_on_new_cluster(options)?;
+        on_several_nodes(options)?;
         let switchover = part("hub switchover", || {
             for scenario in [None, Some("all".to_owned())] {
                 let options = hub_switchover::Options { fast: true, cycles: 20, resume: false, scenario };
@@ -248,6 +252,14 @@ fn chart_on(version: &str) -> Result<()> {
 fn install_on_new_cluster(options: &Options) -> Result<()> {
     cluster::down(CHART_CLUSTER)?;
     with_cluster(CHART_CLUSTER, options, |cluster| part("installation", || installation::run(cluster)))
+}
+
+fn on_several_nodes(options: &Options) -> Result<()> {
+    let result = part("several nodes", || nodes::run(options.filter.as_deref()));
+    remove(nodes::CLUSTER, options)?;
+    let figures = result?;
+    println!("{}", serde_json::to_string(&figures)?);
+    if figures.have_passed() { Ok(()) } else { bail!("a scenario has failed, or has left a fault") }
 }
 
 fn integrations(cluster: &Running, filter: Option<&str>) -> Result<()> {

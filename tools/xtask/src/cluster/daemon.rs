@@ -11,35 +11,43 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-use super::layout::{Layout, Mode};
+use super::layout::{Layout, Mode, Node};
 
 /// Daemon of a cluster.
-pub struct Daemon<'a> {
-    layout: &'a Layout,
-    name: &'static str,
+pub struct Daemon {
+    pub name: &'static str,
+    /// Directory for the PID file and the log.
+    directory: PathBuf,
+    /// Network namespace, or `None` for that of the host.
+    pub netns: Option<String>,
 }
 
-impl<'a> Daemon<'a> {
-    /// Returns a daemon without starting it.
-    pub const fn new(layout: &'a Layout, name: &'static str) -> Self {
-        Self { layout, name }
+impl Daemon {
+    /// Returns a daemon of the control plane without starting it.
+    pub fn new(layout: &Layout, name: &'static str) -> Self {
+        Self { name, directory: layout.directory.clone(), netns: (layout.mode == Mode::Node).then(|| layout.netns()) }
     }
 
-    /// Starts the daemon if it does not run. In clusters with a real node, daemons run in the cluster's network namespace.
+    /// Returns a daemon of a node without starting it.
+    pub fn on(node: Node<'_>, name: &'static str) -> Self {
+        Self { name, directory: node.directory(), netns: Some(node.netns()) }
+    }
+
+    /// Starts the daemon if it does not run.
     pub fn start(&self, program: &std::path::Path, arguments: &[String], path: &str) -> Result<()> {
         if self.pid().is_some() {
             return Ok(());
         }
-        fs::create_dir_all(self.layout.path("logs"))?;
+        fs::create_dir_all(self.directory.join("logs"))?;
         let log = File::create(self.log())?;
-        let mut command = match self.layout.mode {
+        let mut command = match &self.netns {
             // Use only a network namespace, because the kubelet, containerd and containers must share mounts.
-            Mode::Node => {
+            Some(netns) => {
                 let mut command = Command::new("nsenter");
-                command.arg(format!("--net=/run/netns/{}", self.layout.netns())).arg("--").arg(program);
+                command.arg(format!("--net=/run/netns/{netns}")).arg("--").arg(program);
                 command
             }
-            Mode::Simulated | Mode::ControlPlane => Command::new(program),
+            None => Command::new(program),
         };
         let child = command
             .args(arguments)
@@ -47,7 +55,7 @@ impl<'a> Daemon<'a> {
             // Collect garbage less often. It takes a fifth of the API server's CPU time.
             .env("GOGC", "200")
             .env("GOMEMLIMIT", "8GiB")
-            .current_dir(&self.layout.directory)
+            .current_dir(&self.directory)
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)
@@ -122,11 +130,12 @@ impl<'a> Daemon<'a> {
     }
 
     fn log(&self) -> PathBuf {
-        self.layout.path("logs").join(format!("{}.log", self.name))
+        self.directory.join("logs").join(format!("{}.log", self.name))
     }
 
-    fn file(&self) -> PathBuf {
-        self.layout.path(&format!("{}.pid", self.name))
+    /// Returns the path of the PID file, which exists from the start until [`stop`](Self::stop).
+    pub fn file(&self) -> PathBuf {
+        self.directory.join(format!("{}.pid", self.name))
     }
 }
 
@@ -147,7 +156,7 @@ fn started_at(pid: u32) -> Option<u64> {
 }
 
 /// Waits until a condition is true. Returns an error early if a daemon exits.
-pub fn wait(name: &str, limit: Duration, daemons: &[Daemon<'_>], mut is_ready: impl FnMut() -> bool) -> Result<()> {
+pub fn wait(name: &str, limit: Duration, daemons: &[Daemon], mut is_ready: impl FnMut() -> bool) -> Result<()> {
     let end = Instant::now() + limit;
     while !is_ready() {
         for daemon in daemons {
@@ -169,7 +178,13 @@ mod tests {
     fn pid_of_another_process_is_ignored() {
         let directory = std::env::temp_dir().join(format!("soak-daemon-{}", std::process::id()));
         fs::create_dir_all(&directory).unwrap();
-        let layout = Layout { name: "t".into(), index: 0, mode: Mode::ControlPlane, directory: directory.clone() };
+        let layout = Layout {
+            name: "t".into(),
+            index: 0,
+            mode: Mode::ControlPlane,
+            node_count: 1,
+            directory: directory.clone(),
+        };
         let daemon = Daemon::new(&layout, "sleeper");
         let pid = std::process::id();
         fs::write(directory.join("sleeper.pid"), format!("{pid} {}\n", started_at(pid).unwrap() + 1)).unwrap();

@@ -4,6 +4,7 @@
 mod control_plane;
 mod daemon;
 mod layout;
+mod network;
 mod node;
 mod pki;
 mod simulated;
@@ -13,15 +14,28 @@ use std::{
     env,
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    time::Duration,
 };
 
 use anyhow::{Context, Result, bail};
 
 use crate::tools;
 use daemon::Daemon;
-use layout::Layout;
+use layout::{Layout, Node};
 
-pub use layout::Mode;
+pub use layout::{MAX_NODES, Mode};
+
+/// Daemon that only some clusters have.
+const REGISTRY: &str = "registry";
+
+/// What a node loses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// All its processes end.
+    Power,
+    /// Its processes continue, but no packet arrives or leaves.
+    Network,
+}
 
 /// Options to start a cluster.
 #[derive(Clone, Debug)]
@@ -30,12 +44,14 @@ pub struct Options {
     pub name: String,
     /// Components of the cluster. Defaults to a real node with root, and to a simulated node otherwise.
     pub mode: Option<Mode>,
+    /// Number of real nodes. Defaults to one for a new cluster.
+    pub nodes: Option<u8>,
 }
 
 impl Options {
     /// Returns options for a cluster in the default mode.
     pub fn named(name: &str) -> Self {
-        Self { name: name.into(), mode: None }
+        Self { name: name.into(), mode: None, nodes: None }
     }
 }
 
@@ -55,12 +71,17 @@ impl Running {
         self.layout.path("volumes")
     }
 
-    /// Returns the path of the network namespace of the node.
+    /// Returns the path of the network namespace of the first node.
     pub fn network(&self) -> PathBuf {
         Path::new("/run/netns").join(self.layout.netns())
     }
 
-    /// Loads an image from an OCI archive into the cluster.
+    /// Returns the names of the network namespaces of all pods.
+    pub fn pod_networks(&self) -> Vec<String> {
+        teardown::pod_namespaces(&self.layout)
+    }
+
+    /// Loads an image from an OCI archive into all nodes.
     ///
     /// # Errors
     ///
@@ -69,7 +90,36 @@ impl Running {
         if self.layout.mode != Mode::Node {
             bail!("cluster {} has no real node, so it can't load images", self.layout.name);
         }
-        node::load(&self.layout, &tools::build(&["ctr"])?, tar)
+        let bin = tools::build(&["ctr"])?;
+        self.layout.nodes().try_for_each(|node| node::load(node, &bin, tar))
+    }
+
+    /// Starts a registry for images in the network namespace of each node. It ends with the cluster.
+    pub fn start_registry(&self, program: &Path, arguments: &[String]) -> Result<()> {
+        let path = search_path(&tools::links());
+        self.layout.nodes().try_for_each(|node| Daemon::on(node, REGISTRY).start(program, arguments, &path))
+    }
+
+    /// Takes a node away without notice, until [`restore_node`](Self::restore_node).
+    pub fn lose_node(&self, name: &str, loss: Loss) -> Result<()> {
+        let node = self.further_node(name)?;
+        network::disconnect(node)?;
+        if loss == Loss::Power {
+            teardown::stop_node(node, Duration::ZERO);
+        }
+        Ok(())
+    }
+
+    /// Connects and starts a lost node, and waits until it is ready.
+    pub fn restore_node(&self, name: &str) -> Result<()> {
+        let (node, bin) = (self.further_node(name)?, tools::links());
+        network::connect(node)?;
+        node::start(node, &bin, &search_path(&bin), &[])
+    }
+
+    fn further_node(&self, name: &str) -> Result<Node<'_>> {
+        let node = self.layout.nodes().find(|node| !node.is_first() && node.name() == name);
+        node.with_context(|| format!("the cluster has no node {name} that is separate from its control plane"))
     }
 
     /// Kills a daemon and starts it with the same command line.
@@ -105,11 +155,10 @@ impl Running {
         Ok(output.stdout)
     }
 
-    fn daemon(&self, name: &str) -> Result<Daemon<'_>> {
+    fn daemon(&self, name: &str) -> Result<Daemon> {
         // kwok replaces the kubelet of a simulated node.
         let name = if name == "kubelet" && self.layout.mode == Mode::Simulated { simulated::DAEMON } else { name };
-        let name = daemons(&self.layout).into_iter().find(|it| *it == name);
-        Ok(Daemon::new(&self.layout, name.context("the cluster has no such daemon")?))
+        daemons(&self.layout).into_iter().find(|it| it.name == name).context("the cluster has no such daemon")
     }
 }
 
@@ -128,31 +177,38 @@ pub fn up(options: &Options) -> Result<Running> {
         Mode::ControlPlane => &[],
     };
     let bin = tools::build(&[tools::CONTROL_PLANE, extra].concat())?;
-    let layout = Layout::load_or_create(&options.name, mode)?;
+    let layout = Layout::load_or_create(&options.name, mode, options.nodes)?;
     let running = Running { kubeconfig: layout.kubeconfig(), kubectl: bin.join("kubectl"), layout: layout.clone() };
-    if daemons(&layout).iter().all(|name| Daemon::new(&layout, name).pid().is_some()) {
+    if daemons(&layout).iter().all(|daemon| daemon.pid().is_some()) {
         // A busy API server can fail a single check, so wait instead of deleting the cluster.
         control_plane::wait_until_ready(&layout, &bin)?;
         return Ok(running);
     }
     eprintln!("starting cluster {} ({})", layout.name, layout.mode.as_str());
     // If some daemons were killed, the state of the others can be inconsistent.
-    let layout = if daemons(&layout).iter().any(|name| layout.path(&format!("{name}.pid")).exists()) {
+    let layout = if daemons(&layout).iter().any(|daemon| daemon.file().exists()) {
         eprintln!("some processes of the cluster were killed; recreating it");
         teardown::down(&layout)?;
-        Layout::load_or_create(&options.name, mode)?
+        Layout::load_or_create(&options.name, mode, Some(layout.node_count))?
     } else {
         layout
     };
     pki::ensure(&layout)?;
-    let path = format!("{}:{}", bin.display(), env::var("PATH").unwrap_or_default());
-    if mode == Mode::Node {
-        node::create_network(&layout)?;
-    }
+    let path = search_path(&bin);
+    layout.nodes().try_for_each(network::create)?;
     control_plane::start(&layout, &bin, &path)?;
     control_plane::wait_for_default_account(&layout, &bin)?;
     match mode {
-        Mode::Node => node::start(&layout, &bin, &path)?,
+        Mode::Node => {
+            let images = node::base_images(&bin)?;
+            for node in layout.nodes() {
+                node::start(node, &bin, &path, &images)?;
+                // Names must still resolve when another node is lost.
+                if node.is_first() {
+                    node::start_dns(node, &bin)?;
+                }
+            }
+        }
         Mode::Simulated => simulated::start(&layout, &bin, &path)?,
         Mode::ControlPlane => {}
     }
@@ -178,10 +234,10 @@ pub fn status() -> Result<Vec<String>> {
     let mut lines = Vec::new();
     for layout in layout::all()? {
         lines.push(format!("{} ({}) {}", layout.name, layout.mode.as_str(), layout.server()));
-        for name in daemons(&layout) {
-            let state =
-                Daemon::new(&layout, name).pid().map_or_else(|| "not running".into(), |pid| format!("pid {pid}"));
-            lines.push(format!("  {name:<24} {state}"));
+        for daemon in daemons(&layout) {
+            let state = daemon.pid().map_or_else(|| "not running".into(), |pid| format!("pid {pid}"));
+            let netns = daemon.netns.filter(|_| layout.node_count > 1).map(|netns| format!(" in {netns}"));
+            lines.push(format!("  {:<24} {state}{}", daemon.name, netns.unwrap_or_default()));
         }
     }
     Ok(lines)
@@ -195,14 +251,15 @@ pub fn running(name: &str) -> Result<Running> {
     Ok(Running { kubeconfig: layout.kubeconfig(), kubectl: tools::links().join("kubectl"), layout })
 }
 
-fn daemons(layout: &Layout) -> Vec<&'static str> {
-    let mut names = control_plane::DAEMONS.to_vec();
-    match layout.mode {
-        Mode::Node => names.extend(node::DAEMONS),
-        Mode::Simulated => names.push(simulated::DAEMON),
-        Mode::ControlPlane => {}
-    }
-    names
+fn daemons(layout: &Layout) -> Vec<Daemon> {
+    let simulator = (layout.mode == Mode::Simulated).then_some(simulated::DAEMON);
+    let central = control_plane::DAEMONS.into_iter().chain(simulator).map(|name| Daemon::new(layout, name));
+    central.chain(layout.nodes().flat_map(|node| node::DAEMONS.map(|name| Daemon::on(node, name)))).collect()
+}
+
+/// Returns the variable `PATH` of the daemons.
+fn search_path(bin: &Path) -> String {
+    format!("{}:{}", bin.display(), env::var("PATH").unwrap_or_default())
 }
 
 fn is_root() -> bool {

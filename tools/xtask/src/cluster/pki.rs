@@ -19,9 +19,6 @@ pub const USERS: &[(&str, &str, &str)] = &[
     ("kube-proxy", "system:kube-proxy", ""),
 ];
 
-/// Name of the node.
-pub const NODE: &str = "soak-node";
-
 /// Creates missing certificates, and a kubeconfig for each user.
 pub fn ensure(layout: &Layout) -> Result<()> {
     let directory = layout.path("pki");
@@ -33,7 +30,9 @@ pub fn ensure(layout: &Layout) -> Result<()> {
     for (user, _, _) in USERS {
         write_kubeconfig(layout, user)?;
     }
-    write_kubeconfig(layout, "kubelet")?;
+    for node in layout.nodes() {
+        write_kubeconfig(layout, &node.user())?;
+    }
     fs::copy(layout.path("admin.kubeconfig"), layout.kubeconfig())?;
     Ok(())
 }
@@ -62,8 +61,11 @@ fn create(layout: &Layout, directory: &Path) -> Result<()> {
         .chain(names.iter().map(|it| Ok(SanType::DnsName((*it).try_into()?))))
         .collect::<Result<Vec<_>>>()?;
     write_certificate(directory, "apiserver", "kube-apiserver", "", sans, &issuer)?;
-    let node = vec![SanType::DnsName(NODE.try_into()?), SanType::IpAddress(layout.node_address().parse()?)];
-    write_certificate(directory, "kubelet", &format!("system:node:{NODE}"), "system:nodes", node, &issuer)?;
+    for node in layout.nodes() {
+        let sans = vec![SanType::DnsName(node.name().try_into()?), SanType::IpAddress(node.address().parse()?)];
+        let name = format!("system:node:{}", node.name());
+        write_certificate(directory, &node.user(), &name, "system:nodes", sans, &issuer)?;
+    }
     for (file, name, organization) in USERS {
         write_certificate(directory, file, name, organization, Vec::new(), &issuer)?;
     }

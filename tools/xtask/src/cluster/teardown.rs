@@ -13,7 +13,7 @@ use anyhow::{Result, bail};
 use super::{
     control_plane,
     daemon::{Daemon, signal},
-    layout::{Layout, Mode},
+    layout::{Layout, Mode, Node},
     node, simulated,
 };
 
@@ -26,11 +26,11 @@ const GRACE_PERIOD: Duration = Duration::from_secs(3);
 ///
 /// Returns an error with the names of resources that could not be deleted.
 pub fn down(layout: &Layout) -> Result<()> {
-    if layout.mode == Mode::Node {
-        Daemon::new(layout, "kubelet").stop(GRACE_PERIOD);
-        Daemon::new(layout, "kube-proxy").stop(GRACE_PERIOD);
-        kill_containers(layout);
-        Daemon::new(layout, "containerd").stop(GRACE_PERIOD);
+    // The directories of the first node contain those of the others, so it is the last one.
+    let nodes: Vec<Node<'_>> = layout.nodes().collect();
+    for node in nodes.into_iter().rev() {
+        stop_node(node, GRACE_PERIOD);
+        Daemon::on(node, super::REGISTRY).stop(GRACE_PERIOD);
     }
     for name in [simulated::DAEMON].iter().chain(control_plane::DAEMONS.iter().rev()) {
         Daemon::new(layout, name).stop(GRACE_PERIOD);
@@ -38,7 +38,7 @@ pub fn down(layout: &Layout) -> Result<()> {
     if layout.mode == Mode::Node {
         unmount(layout);
         remove_network(layout);
-        remove_cgroups(layout);
+        layout.nodes().for_each(remove_cgroups);
         let _ = fs::remove_dir_all(layout.run());
     }
     let remaining = remaining_resources(layout);
@@ -49,44 +49,52 @@ pub fn down(layout: &Layout) -> Result<()> {
     Ok(())
 }
 
+/// Stops the daemons of a node, and kills its containers.
+pub fn stop_node(node: Node<'_>, grace_period: Duration) {
+    Daemon::on(node, "kubelet").stop(grace_period);
+    Daemon::on(node, "kube-proxy").stop(grace_period);
+    kill_containers(node);
+    Daemon::on(node, "containerd").stop(grace_period);
+}
+
 /// Returns descriptions of all resources outside of the cluster's directory.
 pub fn remaining_resources(layout: &Layout) -> Vec<String> {
-    let mut remaining: Vec<String> =
-        processes(layout).into_iter().map(|(pid, line)| format!("process {pid}: {line}")).collect();
+    let mut remaining: Vec<String> = processes(&layout.directory, &layout.run())
+        .into_iter()
+        .map(|(pid, line)| format!("process {pid}: {line}"))
+        .collect();
     remaining.extend(mounts(layout).into_iter().map(|mount| format!("mount {mount}")));
     if layout.mode != Mode::Node {
         return remaining;
     }
-    if Path::new("/run/netns").join(layout.netns()).exists() {
-        remaining.push(format!("network namespace {}", layout.netns()));
-    }
+    let namespaces = layout.nodes().map(Node::netns).filter(|name| Path::new("/run/netns").join(name).exists());
     if Path::new("/sys/class/net").join(layout.link().0).exists() {
         remaining.push(format!("link {}", layout.link().0));
     }
-    remaining.extend(pod_namespaces(layout).into_iter().map(|name| format!("network namespace {name}")));
+    remaining.extend(namespaces.chain(pod_namespaces(layout)).map(|name| format!("network namespace {name}")));
     let groups = node::cgroups().unwrap_or_default();
     remaining.extend(
         groups
             .iter()
-            .map(|root| root.join(layout.netns()))
+            .flat_map(|root| layout.nodes().map(|node| root.join(node.netns())))
             .filter(|group| group.exists())
             .map(|group| format!("cgroup {}", group.display())),
     );
     remaining
 }
 
-/// Kills all containers and their shims. They are found by the cluster's cgroup and their paths.
-fn kill_containers(layout: &Layout) {
+/// Kills all containers and their shims. They are found by the node's cgroup and their paths.
+fn kill_containers(node: Node<'_>) {
     let end = Instant::now() + Duration::from_secs(10);
     while Instant::now() < end {
         let mut found = false;
         for group in node::cgroups().unwrap_or_default() {
-            for pid in pids_in_cgroup(&group.join(layout.netns())) {
+            for pid in pids_in_cgroup(&group.join(node.netns())) {
                 signal(pid, "-KILL");
                 found = true;
             }
         }
-        for (pid, line) in processes(layout) {
+        for (pid, line) in processes(&node.directory(), &node.run()) {
             if line.contains("containerd-shim") {
                 signal(pid, "-KILL");
                 found = true;
@@ -113,9 +121,9 @@ fn pids_in_cgroup(group: &Path) -> Vec<u32> {
     pids
 }
 
-/// Returns the cluster's processes. Their command lines contain one of its directories.
-fn processes(layout: &Layout) -> Vec<(u32, String)> {
-    let directories = [format!("{}/", layout.directory.display()), format!("{}/", layout.run().display())];
+/// Returns the processes of a cluster or a node. Their command lines contain one of its directories.
+fn processes(directory: &Path, run: &Path) -> Vec<(u32, String)> {
+    let directories = [format!("{}/", directory.display()), format!("{}/", run.display())];
     let mut found = Vec::new();
     for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
         let Ok(pid) = entry.file_name().to_string_lossy().parse::<u32>() else { continue };
@@ -153,8 +161,8 @@ fn unmount(layout: &Layout) {
 }
 
 /// Returns the network namespaces of pods, which have an address in the cluster's range.
-fn pod_namespaces(layout: &Layout) -> Vec<String> {
-    let prefix = layout.node_address().trim_end_matches('1').to_owned();
+pub fn pod_namespaces(layout: &Layout) -> Vec<String> {
+    let prefix = layout.node_address().trim_end_matches("0.1").to_owned();
     let mut names = Vec::new();
     for entry in fs::read_dir("/run/netns").into_iter().flatten().flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();
@@ -176,13 +184,15 @@ fn remove_network(layout: &Layout) {
     }
     // This also deletes the bridge and packet filter in the namespace, and the routes through the link.
     run("ip", &["link", "del", &layout.link().0]);
-    run("ip", &["netns", "del", &layout.netns()]);
+    for node in layout.nodes() {
+        run("ip", &["netns", "del", &node.netns()]);
+    }
 }
 
-fn remove_cgroups(layout: &Layout) {
+fn remove_cgroups(node: Node<'_>) {
     let end = Instant::now() + Duration::from_secs(3);
     for root in node::cgroups().unwrap_or_default() {
-        let group = root.join(layout.netns());
+        let group = root.join(node.netns());
         while group.exists() && Instant::now() < end {
             remove_tree(&group);
             if group.exists() {

@@ -38,7 +38,19 @@ pub fn nginx() -> Result<PathBuf> {
 
 /// Builds the image `localhost/k6:1`, and returns the path of the OCI archive.
 pub fn k6() -> Result<PathBuf> {
-    build_for_workers(ImageSpec::new("localhost/k6:1").file(&tools::k6()?, "usr/bin/k6", 0o755))
+    build_for_workers(only_k6("localhost/k6:1")?)
+}
+
+/// Builds an image of k6 without a C library, in which only the released operator runs. Returns the path of the OCI archive.
+pub fn bare_k6() -> Result<PathBuf> {
+    // This build of k6 loads no library, but starts through the loader.
+    const LOADER: &str =
+        if cfg!(target_arch = "aarch64") { "lib/ld-linux-aarch64.so.1" } else { "lib64/ld-linux-x86-64.so.2" };
+    image::build(&only_k6("localhost/bare-k6:1")?.file(&Path::new("/").join(LOADER), LOADER, 0o755))
+}
+
+fn only_k6(reference: &str) -> Result<ImageSpec> {
+    Ok(ImageSpec::new(reference).file(&tools::k6()?, "usr/bin/k6", 0o755))
 }
 
 /// Builds the image `localhost/locust:1`, and returns the path of the OCI archive.

@@ -89,7 +89,7 @@ pub fn short_form(cluster: &Running) -> Result<ShortForm> {
 }
 
 fn start_hub(name: &str) -> Result<Kubectl> {
-    let hub = cluster::up(&cluster::Options { name: name.into(), mode: Some(Mode::ControlPlane) })?;
+    let hub = cluster::up(&cluster::Options { name: name.into(), mode: Some(Mode::ControlPlane), nodes: None })?;
     Ok(Kubectl::new(&hub.kubectl, &hub.kubeconfig))
 }
 
