@@ -2,7 +2,9 @@
 //!
 //! The tests make the operator process a missed time of a yearly schedule, so they don't wait for the clock.
 
-use chrono::{Datelike, TimeDelta, TimeZone, Utc};
+use std::sync::LazyLock;
+
+use chrono::{DateTime, Datelike, NaiveTime, TimeDelta, Utc};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::{
     Api, ResourceExt,
@@ -80,20 +82,26 @@ async fn change_nightly(namespace: &Namespace, spec: Value) {
     schedules(namespace).patch("nightly", &PatchParams::default(), &patch).await.unwrap();
 }
 
-/// Makes the schedule process this day in January as a missed time.
+/// Returns the start of one of the last days. The first of them was a week before the test.
+fn midnight(day: u32) -> DateTime<Utc> {
+    static TODAY: LazyLock<DateTime<Utc>> = LazyLock::new(|| Utc::now().with_time(NaiveTime::MIN).unwrap());
+    *TODAY - TimeDelta::days(8 - i64::from(day))
+}
+
+/// Makes the schedule process this day as a missed time.
 async fn simulate_missed_time(namespace: &Namespace, day: u32) {
-    let expression = format!("0 0 {day} 1 *");
+    let scheduled_at = midnight(day);
+    let expression = format!("0 0 {} {} *", scheduled_at.day(), scheduled_at.month());
     change_nightly(namespace, json!({"schedule": expression})).await;
     let is_observed =
         |it: &SoakSchedule| it.status.as_ref().is_some_and(|status| status.observed_schedule.starts_with(&expression));
     wait_until(namespace, "nightly", "the new schedule is observed", is_observed).await;
-    let scheduled_at = Utc.with_ymd_and_hms(Utc::now().year(), 1, day, 0, 0, 0).unwrap();
     let past = Patch::Merge(json!({"status": {"lastProcessedTime": scheduled_at -  TimeDelta::hours(1)}}));
     schedules(namespace).patch_status("nightly", &PatchParams::default(), &past).await.unwrap();
 }
 
 fn run_name(day: u32) -> String {
-    format!("nightly-{}01{day:02}0000", Utc::now().year())
+    midnight(day).format("nightly-%Y%m%d0000").to_string()
 }
 
 async fn set_verdict(namespace: &Namespace, verdict: &str) {
@@ -139,7 +147,7 @@ async fn schedule_follows_concurrency_policy_and_history_limits() {
     wait_until_running(&namespace, &run_name(1)).await;
     let run = namespace.runs().get(&run_name(1)).await.unwrap();
     assert_eq!((&run.labels()["soak.dev/schedule"][..], &run.labels()["suite"][..]), ("nightly", "words"));
-    assert!(run.annotations()["soak.dev/scheduled-at"].ends_with("-01-01T00:00:00Z"));
+    assert_eq!(run.annotations()["soak.dev/scheduled-at"], midnight(1).format("%FT00:00:00Z").to_string());
     let owner = &run.owner_references()[0];
     assert_eq!((owner.controller, owner.block_owner_deletion), (Some(true), None));
     let creates = |it: &ManagedFieldsEntry| it.manager.as_deref() == Some("soak-run") && it.subresource.is_none();
@@ -176,7 +184,7 @@ async fn schedule_follows_concurrency_policy_and_history_limits() {
     set_verdict(&namespace, "bad").await;
     wait_until(&namespace, "nightly", "two failed runs", |it| it.status.as_ref().unwrap().consecutive_failures == 2)
         .await;
-    // The manual run is newer than the failed run of January 3.
+    // The manual run is newer than the failed run of the third day.
     wait_for_runs(&namespace, &["manual".to_owned(), run_name(2)]).await;
 
     set_verdict(&namespace, "hold").await;

@@ -94,8 +94,13 @@ async fn report_counts_cycles_with_fault_and_zooms_in_browser() {
             const timeline = document.getElementById('timeline'), span = () => timeline.dataset.view.split(' ').reduce((from, to) => to - from);
             const over = timeline.querySelector('.u-over'), box = over.getBoundingClientRect(), whole = span();
             const mouse = (type, share) => over.dispatchEvent(new MouseEvent(type, {bubbles: true, movementX: 9, clientX: box.x + share * box.width, clientY: box.y + 9}));
-            mouse('mouseenter', 0.5); mouse('mousemove', 0.5);
-            const moment = timeline.querySelector('.moment').textContent;
+            mouse('mouseenter', 0.5);
+            // A single moment can be between two cycles.
+            const moment = Array.from({length: 19}, (_, step) => {
+                mouse('mousemove', (step + 1) / 20);
+                return timeline.querySelector('.moment').textContent;
+            }).join();
+            mouse('mousemove', 0.5);
             mouse('mousedown', 0.5); mouse('mousemove', 0.75); mouse('mouseup', 0.75);
             const dragged = span() / whole;
             document.querySelector('[data-action=out]').click();
