@@ -24,9 +24,8 @@ fn unknown_fields(path: &str, value: &Value, schema: &Value) -> Vec<String> {
 }
 
 /// Returns why an example is invalid.
-fn problem(name: &str, example: Value) -> Option<String> {
+fn problem(crds: &[Value], name: &str, example: Value) -> Option<String> {
     let (kind, path) = name.split_once('.').unwrap();
-    let crds = soak_api::crds();
     let crd = crds.iter().find(|crd| crd["spec"]["names"]["singular"] == kind).unwrap();
     let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let steps =
@@ -79,12 +78,12 @@ fn problem(name: &str, example: Value) -> Option<String> {
 #[test]
 fn examples_are_valid() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/examples");
-    let mut problems = Vec::new();
+    let (crds, mut problems) = (soak_api::crds(), Vec::new());
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
         let example = serde_yaml_ng::from_str(&fs::read_to_string(path).unwrap()).unwrap();
-        problems.extend(problem(&name, example).map(|problem| format!("{name}: {problem}")));
+        problems.extend(problem(&crds, &name, example).map(|problem| format!("{name}: {problem}")));
     }
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }

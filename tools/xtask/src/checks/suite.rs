@@ -37,8 +37,40 @@ const INTEGRATIONS_CLUSTER: &str = "addons";
 const OLDER_KUBERNETES: [&str; 2] = ["1.30.3", "1.33.4"];
 /// Cluster for the fault campaign.
 const CAMPAIGN_CLUSTER: &str = "faulty";
-/// Long tests, which mostly wait. They run at the same time as the others.
-const LONG_TESTS: [&str; 6] = ["consistency::", "crash::", "lifecycle::", "loads::", "object_store::", "many_cycles::"];
+/// Half of the tests by duration. They run at the same time as the others.
+const LONG_TESTS: [&str; 9] = [
+    "consistency::",
+    "crash::",
+    "faults_node::",
+    "first_soak::",
+    "leaks::",
+    "lifecycle::",
+    "loads::",
+    "many_cycles::",
+    "object_store::",
+];
+/// Slow tests of rare cases. Without a group, only `--all` includes them. The fault campaign also crashes the operator, and causes outages.
+const RARE_TESTS: [&str; 19] = [
+    "concurrent_writes_do_not_disturb_run",
+    "delay_ends_on_time_although_helper_is_frozen",
+    "dns_fault_survives_restart_of_container",
+    "each_record_is_stored_once_despite_crashes_and_outages",
+    "load_outlasts_tokens_that_live_30_seconds",
+    "logs_and_artifacts_are_stored_after_outage",
+    "many_records_are_read_in_order_and_deleted_by_name",
+    "missing_volume_and_rotated_log_are_named",
+    "outage_that_delays_revert_is_not_recovery_time",
+    "records_are_complete_after_missing_responses",
+    "records_are_complete_with_slow_store",
+    "run_succeeds_after_crash_during_background_step",
+    "run_succeeds_after_crash_in_cleanup",
+    "run_succeeds_after_crash_in_cooldown",
+    "run_succeeds_after_crash_in_parallel_group",
+    "run_succeeds_after_crash_in_setup",
+    "run_succeeds_after_crash_when_record_is_stored",
+    "run_succeeds_after_crash_while_background_step_stops",
+    "second_field_manager_applies_admission_policy_without_conflict",
+];
 /// Attacks on an operator that watches all namespaces. No other test can run at the same time.
 const EXCLUSIVE_TESTS: &str = "neighbor::";
 /// Tests that run at the same time in each of the two processes. They mostly wait, so there can be more than cores.
@@ -88,7 +120,7 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Build the newest Kubernetes from source, and also run the whole audit, the coverage, the integrations, the dashboards, the installation, several nodes, the chart on older versions of Kubernetes, the examples ci-soak, hub-switchover, nights, raft-resilience, search and web-service, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Build the newest Kubernetes from source, and also run the slow tests of rare cases, the whole audit, the coverage, the integrations, the dashboards, the installation, several nodes, the chart on older versions of Kubernetes, the examples ci-soak, hub-switchover, nights, raft-resilience, search and web-service, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
     pub all: bool,
 }
@@ -147,7 +179,7 @@ fn all(options: &Options) -> Result<()> {
     part("accuracy of loads", bench::check_load_accuracy)?;
     with_cluster(CLUSTER, options, |cluster| {
         let environment = environment(cluster)?;
-        part("tests on a cluster", || on_cluster(&environment))?;
+        part("tests on a cluster", || on_cluster(&environment, if options.all { &[] } else { &RARE_TESTS }))?;
         part("attacks", || hostile(None, &environment))?;
         if options.all {
             part("dashboards", || dashboards(environment.clone()))?;
@@ -291,9 +323,11 @@ fn campaign(options: &Options) -> Result<()> {
 }
 
 /// Runs the long tests and all others at the same time.
-fn on_cluster(environment: &[(&str, String)]) -> Result<()> {
-    let long: Vec<&str> = LONG_TESTS.into_iter().chain([THREADS]).collect();
-    let others: Vec<&str> = LONG_TESTS.into_iter().flat_map(|name| ["--skip", name]).chain([THREADS]).collect();
+fn on_cluster(environment: &[(&str, String)], skipped: &[&str]) -> Result<()> {
+    let skip = |name| ["--skip", name];
+    let common: Vec<&str> = skipped.iter().copied().flat_map(skip).chain([THREADS]).collect();
+    let long = [&LONG_TESTS[..], &common].concat();
+    let others: Vec<&str> = LONG_TESTS.into_iter().flat_map(skip).chain(common).collect();
     thread::scope(|scope| {
         let long = scope.spawn(|| run_tests("cluster", &long, environment));
         let others = run_tests("cluster", &others, environment);

@@ -28,12 +28,12 @@ pub use layout::{MAX_NODES, Mode};
 /// Daemon that only some clusters have.
 const REGISTRY: &str = "registry";
 
-/// What a node loses.
+/// Way in which a node is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// All its processes end.
+    /// All processes of the node end.
     Power,
-    /// Its processes continue, but no packet arrives or leaves.
+    /// The processes continue, but no packet arrives or leaves.
     Network,
 }
 

@@ -22,7 +22,7 @@ pub struct Worker {
     pub end: Option<(DateTime<Utc>, Option<End>)>,
     /// Message with which the script fails when it is stopped.
     pub failure_at_stop: Option<&'static str>,
-    /// What the operator knows about the pod.
+    /// State of the pod, as the operator observes it.
     pub state: WorkerState,
     /// Whether the operator reads the log.
     pub(super) is_followed: bool,

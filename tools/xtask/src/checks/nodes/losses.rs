@@ -49,7 +49,7 @@ pub(super) fn helper(tenant: &Tenant<'_>) -> Result<()> {
     Ok(())
 }
 
-/// The helper reverts its fault while nobody can reach it. The server is on another node, so the run succeeds.
+/// The helper reverts its fault while its node is unreachable. The server is on another node, so the run succeeds.
 pub(super) fn network_of_helper(tenant: &Tenant<'_>) -> Result<()> {
     let node = Operators::find(tenant)?.standby;
     tenant.deploy(&NODES[..1], 1)?;
