@@ -54,6 +54,7 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
             _ => Scope::new(),
         };
         advance_phases(plan, &mut section, &scope, status, context);
+        outages::keep_only_final_judgment(&mut section);
         objects::continue_deletions(status, context);
     }
     let has_results = section.loads.is_some() || plan.loads.is_empty();

@@ -645,7 +645,7 @@ fn short_hang_of_cluster_counts_as_outage_of_waiting_phase() {
             ClusterObservation { outages: [started_at..end].into_iter().collect(), ..reachable() },
         );
         world.settle();
-        assert_eq!(world.status().current_section.unwrap().phases[0].had_outage, expected);
+        assert_eq!(world.has_outage_in_phase(&world.observe()), expected);
     }
 }
 
@@ -724,5 +724,5 @@ fn short_wait_for_cluster_is_outage() {
         world.clusters.insert("far".into(), cluster);
         world.advance_seconds(seconds);
     }
-    assert!(world.status().current_section.unwrap().phases[0].had_outage);
+    assert!(world.has_outage_in_phase(&world.observe()));
 }

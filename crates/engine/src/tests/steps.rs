@@ -734,7 +734,7 @@ fn delayed_start_does_not_count_toward_timeouts() {
                 world.now += TimeDelta::seconds(1);
                 world.run.status = Some(world.next_decision().status);
             }
-            assert!(!world.status().current_section.unwrap().phases[0].had_outage, "a slow answer is no outage");
+            assert!(!world.has_outage_in_phase(&world.observe()), "a slow answer is no outage");
             world.step_observations.insert(key, result.clone());
             let status = world.run_for(HOUR);
             assert_eq!(status.phase, expected, "{steps}: {}", status.message);

@@ -262,6 +262,14 @@ impl World {
         decide(plan.as_ref().as_ref(), &SoakRun { spec, ..self.run.clone() }, observations, self.now)
     }
 
+    /// Returns whether the duration of the first phase would be unknown if the phase ended now.
+    pub fn has_outage_in_phase(&self, observations: &Observations) -> bool {
+        let (status, context) = (self.status(), crate::Context::new(&self.run, observations, self.now));
+        let mut section = status.current_section.clone().unwrap();
+        crate::time::outages::judge_phase(self.plan().section(section.section), &mut section, &status, &context);
+        section.phases[0].had_outage
+    }
+
     /// Makes the next decision of the operator.
     pub fn next_decision(&self) -> Decision {
         self.decide(&self.observe())

@@ -55,6 +55,14 @@ pub(crate) fn judge_phase(plans: &[PhasePlan], section: &mut SectionStatus, run:
     phase.had_outage = is_final || hides(log, observations.since, &period, period.end - period.start);
 }
 
+/// Removes the result of [`judge_phase`] from a phase that still runs. Each decision judges it again, and storing the result would cost a
+/// status write for each waiting run after a restart.
+pub(crate) fn keep_only_final_judgment(section: &mut SectionStatus) {
+    if let Some(phase) = section.phases.last_mut().filter(|it| it.outcome.or(section.outcome).is_none()) {
+        phase.had_outage = false;
+    }
+}
+
 /// Duration for which a successful check of a cluster remains valid.
 const CHECK_VALIDITY: TimeDelta = TimeDelta::seconds(1);
 

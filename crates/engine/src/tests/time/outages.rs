@@ -10,10 +10,6 @@ fn running_phase() -> World {
     world
 }
 
-fn had_outage(world: &World, observations: &soak_plan::Observations) -> bool {
-    world.decide(observations).status.current_section.unwrap().phases[0].had_outage
-}
-
 #[test]
 fn duration_is_unknown_if_outages_cover_more_than_tenth_of_it() {
     let world = running_phase();
@@ -22,7 +18,7 @@ fn duration_is_unknown_if_outages_cover_more_than_tenth_of_it() {
         let mut observations = world.observe();
         observations.outages.add(period(80, server));
         observations.failed_requests.add(period(40, requests));
-        assert_eq!(had_outage(&world, &observations), expected, "{server} {requests}");
+        assert_eq!(world.has_outage_in_phase(&observations), expected, "{server} {requests}");
     }
 }
 
@@ -31,7 +27,7 @@ fn slow_answers_keep_duration() {
     let world = running_phase();
     let mut observations = world.observe();
     observations.outages.add_slow_answer(world.now - TimeDelta::seconds(90)..world.now);
-    assert!(!had_outage(&world, &observations));
+    assert!(!world.has_outage_in_phase(&observations));
 }
 
 #[test]
@@ -39,8 +35,18 @@ fn time_before_restart_counts_as_outage() {
     let mut world = running_phase();
     for (seconds_ago, expected) in [(95, false), (50, true)] {
         world.restarted_at = Some(world.now - TimeDelta::seconds(seconds_ago));
-        assert_eq!(had_outage(&world, &world.observe()), expected);
+        assert_eq!(world.has_outage_in_phase(&world.observe()), expected);
     }
+}
+
+#[test]
+fn restart_is_stored_only_when_phase_ends() {
+    let mut world = running_phase();
+    world.restarted_at = Some(world.now);
+    assert_eq!(world.next_decision().status, world.status());
+    world.finish_step(world.live_step(), StepResult::succeeded());
+    let phase = world.next_decision().status.current_section.unwrap().phases.remove(0);
+    assert!(phase.outcome.is_some() && phase.had_outage, "{phase:?}");
 }
 
 #[test]
@@ -51,5 +57,6 @@ fn lost_attempts_count_as_outage() {
     }
     world.step_observations.insert(world.live_step(), StepObservation::Absent);
     world.now += TimeDelta::seconds(5);
-    assert!(had_outage(&world, &world.observe()));
+    world.run.status = Some(world.next_decision().status);
+    assert!(world.has_outage_in_phase(&world.observe()));
 }
