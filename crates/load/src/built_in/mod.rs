@@ -57,6 +57,8 @@ const LATE: Duration = Duration::from_millis(100);
 const MAX_BATCH: usize = 256;
 /// Maximum time to wait for the proxy in the worker's pod.
 const PROXY_TIMEOUT: Duration = Duration::from_secs(25);
+/// Maximum time to wait for the addresses of the servers. The first lookups of a new pod often fail, and a lost one is repeated after 5 s.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(6);
 /// Maximum time to wait for the reflection of gRPC before the first request.
 const DESCRIPTION_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -87,6 +89,8 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
     let prepare = async {
         if config.waits_for_proxy {
             _ = timeout(PROXY_TIMEOUT, wait_for_connections(&pools)).await;
+        } else {
+            _ = timeout(LOOKUP_TIMEOUT, wait_for_addresses(&pools)).await;
         }
         // The first requests would otherwise wait for these answers. If they are missing, those requests fail with the cause.
         if let Some(token) = &token {
@@ -116,6 +120,12 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
         }
     }
     Ok(end)
+}
+
+async fn wait_for_addresses(pools: &[Rc<Pool>]) {
+    for pool in pools {
+        pool.server().resolver.wait_until_known().await;
+    }
 }
 
 /// Waits until each server accepts a connection.

@@ -48,6 +48,11 @@ impl Resolver {
         matches!(*self.addresses.borrow(), Addresses::Pending)
     }
 
+    /// Waits until a lookup has succeeded.
+    pub async fn wait_until_known(&self) {
+        _ = self.addresses.clone().wait_for(|it| matches!(it, Addresses::Known(_))).await;
+    }
+
     /// Returns the addresses. Each call starts with the next one, so that all pods of a headless Service get requests.
     pub async fn resolve(&self) -> Result<Vec<SocketAddr>, Failure> {
         let mut receiver = self.addresses.clone();
@@ -109,9 +114,10 @@ mod tests {
             let resolver = Resolver::with_lookup("shop", look_up);
             assert!(resolver.is_pending());
             assert_eq!(resolver.resolve().await.unwrap_err().cause, cause::DNS);
+            resolver.wait_until_known().await;
             for expected in [[first, second], [second, first], [first, second], [second, first]] {
-                sleep(INTERVAL).await;
                 assert_eq!(resolver.resolve().await.unwrap(), expected);
+                sleep(INTERVAL).await;
             }
         });
     }
