@@ -43,7 +43,10 @@ spec:
         image: localhost/coredns:1
         imagePullPolicy: Never
         args: [-conf, /etc/coredns/Corefile]
-        readinessProbe: {httpGet: {path: /ready, port: 8181}, periodSeconds: 1}
+        # The request is also the share of a busy machine. Without it, the other pods starve the only replica.
+        resources: {requests: {cpu: 100m}}
+        # A failed readiness probe would take that replica out of the Service.
+        startupProbe: {httpGet: {path: /ready, port: 8181}, periodSeconds: 1, failureThreshold: 300}
         volumeMounts: [{name: config, mountPath: /etc/coredns}]
       volumes: [{name: config, configMap: {name: coredns}}]
 ---
