@@ -50,18 +50,22 @@ const LONG_TESTS: [&str; 9] = [
     "object_store::",
 ];
 /// Slow tests of rare cases. Without a group, only `--all` includes them. The fault campaign also crashes the operator, and causes outages.
-const RARE_TESTS: [&str; 19] = [
+const RARE_TESTS: [&str; 25] = [
     "concurrent_writes_do_not_disturb_run",
     "delay_ends_on_time_although_helper_is_frozen",
     "dns_fault_survives_restart_of_container",
     "each_record_is_stored_once_despite_crashes_and_outages",
+    "fault_remains_until_target_of_removed_version_is_deleted",
+    "invalid_duration_without_admission_policy_fails_run",
     "load_outlasts_tokens_that_live_30_seconds",
     "logs_and_artifacts_are_stored_after_outage",
     "many_records_are_read_in_order_and_deleted_by_name",
     "missing_volume_and_rotated_log_are_named",
+    "operator_without_crd_of_searches_serves_runs",
     "outage_that_delays_revert_is_not_recovery_time",
     "records_are_complete_after_missing_responses",
     "records_are_complete_with_slow_store",
+    "run_and_schedule_with_same_name_keep_their_roles",
     "run_succeeds_after_crash_during_background_step",
     "run_succeeds_after_crash_in_cleanup",
     "run_succeeds_after_crash_in_cooldown",
@@ -69,7 +73,9 @@ const RARE_TESTS: [&str; 19] = [
     "run_succeeds_after_crash_in_setup",
     "run_succeeds_after_crash_when_record_is_stored",
     "run_succeeds_after_crash_while_background_step_stops",
+    "run_succeeds_after_crashes_at_random_times",
     "second_field_manager_applies_admission_policy_without_conflict",
+    "waits_observe_all_earlier_writes_of_their_run",
 ];
 /// Attacks on an operator that watches all namespaces. No other test can run at the same time.
 const EXCLUSIVE_TESTS: &str = "neighbor::";
