@@ -306,7 +306,7 @@ impl Operator {
 
     /// Starts an operator with further arguments. It watches the namespace and also belongs to it.
     pub fn start_with(namespace: &Namespace, arguments: &[&str]) -> Self {
-        Self::spawn(&namespace.name, &namespace.name, arguments, &kubeconfig())
+        Self::spawn(&namespace.name, &namespace.name, arguments, &kubeconfig(), &[])
     }
 
     /// Starts an operator that serves its metrics on a known port.
@@ -317,20 +317,31 @@ impl Operator {
 
     /// Starts an operator that uses another kubeconfig, such as one for a proxy.
     pub fn start_with_kubeconfig(namespace: &Namespace, kubeconfig: &Path) -> Self {
-        Self::spawn(&namespace.name, &namespace.name, &[], kubeconfig)
+        Self::spawn(&namespace.name, &namespace.name, &[], kubeconfig, &[])
     }
 
     /// Starts an operator that belongs to another namespace, which has the kill switch and is protected from injections.
     pub fn start_in_namespace(namespace: &Namespace, own_namespace: &str, arguments: &[&str]) -> Self {
-        Self::spawn(&namespace.name, own_namespace, arguments, &kubeconfig())
+        Self::spawn(&namespace.name, own_namespace, arguments, &kubeconfig(), &[])
+    }
+
+    /// Starts an operator of the namespace `soak-system` with environment variables.
+    pub fn start_with_variables(namespace: &Namespace, variables: &[(&str, &str)]) -> Self {
+        Self::spawn(&namespace.name, "soak-system", &[], &kubeconfig(), variables)
     }
 
     /// Starts an operator that watches all namespaces. No other test should use the cluster at the same time.
     pub fn start_for_all_namespaces(own_namespace: &str) -> Self {
-        Self::spawn("", own_namespace, &[], &kubeconfig())
+        Self::spawn("", own_namespace, &[], &kubeconfig(), &[])
     }
 
-    fn spawn(watched_namespace: &str, own_namespace: &str, arguments: &[&str], kubeconfig: &Path) -> Self {
+    fn spawn(
+        watched_namespace: &str,
+        own_namespace: &str,
+        arguments: &[&str],
+        kubeconfig: &Path,
+        variables: &[(&str, &str)],
+    ) -> Self {
         let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
         fs::create_dir_all(&directory).unwrap();
         let log = directory.join(format!("{own_namespace}-{:04x}.log", fastrand::u16(..)));
@@ -345,6 +356,7 @@ impl Operator {
             .args(arguments)
             .env("SOAK_METRICS_BIND_ADDRESS", "127.0.0.1:0")
             .env("KUBECONFIG", kubeconfig)
+            .envs(variables.iter().copied())
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(File::create(&log).unwrap())

@@ -10,6 +10,19 @@ use crate::support::{
     script, wait_for,
 };
 
+/// Returns the names of the services in the collector's file, in the order in which they have sent spans.
+fn service_names(file: &str) -> Vec<String> {
+    let name = |line: &str| {
+        let request: Value = serde_json::from_str(line).unwrap();
+        let attributes = request["resourceSpans"][0]["resource"]["attributes"].as_array().unwrap();
+        let name = attributes.iter().find(|it| it["key"] == "service.name").unwrap();
+        name["value"]["stringValue"].as_str().unwrap().to_owned()
+    };
+    let mut names: Vec<String> = file.lines().map(name).collect();
+    names.dedup();
+    names
+}
+
 #[tokio::test]
 #[ignore = "needs the OpenTelemetry Collector"]
 async fn collector_receives_one_trace_across_restart_and_pods_know_their_span() {
@@ -34,10 +47,11 @@ async fn collector_receives_one_trace_across_restart_and_pods_know_their_span() 
     fs::write(file.with_extension("yaml"), config.to_string()).unwrap();
     let _collector = Server::start("SOAK_TEST_OTELCOL", |it| it.arg("--config").arg(file.with_extension("yaml")));
     wait_for("the collector", || async { tokio::net::TcpStream::connect(("127.0.0.1", port)).await.ok() }).await;
-    let start = || {
-        Operator::start_in_namespace(&namespace, "soak-system", &[&format!("--otlp-endpoint=http://127.0.0.1:{port}")])
+    let endpoint = format!("http://127.0.0.1:{port}");
+    let start = |service| {
+        Operator::start_with_variables(&namespace, &[("SOAK_OTLP_ENDPOINT", &endpoint), ("OTEL_SERVICE_NAME", service)])
     };
-    let operator = start();
+    let operator = start("");
 
     let target = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "flags"});
     let steps = json!([
@@ -51,7 +65,7 @@ async fn collector_receives_one_trace_across_restart_and_pods_know_their_span() 
         .wait_until("traced", "finished a cycle", |run| run.status.as_ref().is_some_and(|it| it.cycles.completed > 0))
         .await;
     operator.terminate();
-    let _operator = start();
+    let _operator = start("soak-staging");
     let run = namespace.wait_until_finished("traced").await;
 
     let spans = wait_for("the span of the run", || async {
@@ -83,6 +97,7 @@ async fn collector_receives_one_trace_across_restart_and_pods_know_their_span() 
     ];
     assert_eq!(spans.iter().map(describe).collect::<Vec<_>>(), expected);
     assert!(spans.iter().all(|span| span["traceId"] == spans[0]["traceId"]));
+    assert_eq!(service_names(&fs::read_to_string(&file).unwrap()), ["soak-operator", "soak-staging"]);
     let parent = &namespace.records(&run, "cycle").await[0]["phases"][0]["steps"][0]["outputs"]["parent"];
     assert_eq!(*parent, format!("00-{}-{}-01", text(&spans[2], "traceId"), text(&spans[2], "spanId")));
     namespace.delete().await;
