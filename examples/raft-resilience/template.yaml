@@ -88,7 +88,8 @@ spec:
                 podKill: {force: true}
                 recovery: &leader-is-healthy
                   probe: {url: "http://${steps.members.outputs.leaderAddress}:2381/health", successCondition: response.status == 200}
-                  timeout: 2m
+                  # A connection of Toxiproxy to a deleted pod can hang for 135 s, and it accepts no other one in that time.
+                  timeout: &after-deletion 160s
           - name: kill-process
             when: params.fault == 'kill-process'
             inject:
@@ -103,7 +104,7 @@ spec:
               template:
                 target: {name: "${steps.members.outputs.follower}"}
                 podKill: {gracePeriod: 10s}
-                recovery: {objectRef: {apiVersion: v1, kind: Pod, name: "${steps.members.outputs.follower}"}, successCondition: ready(object), timeout: 2m}
+                recovery: {objectRef: {apiVersion: v1, kind: Pod, name: "${steps.members.outputs.follower}"}, successCondition: ready(object), timeout: *after-deletion}
           - name: pause-leader
             when: params.fault == 'pause-leader'
             inject:
@@ -176,7 +177,7 @@ spec:
               template:
                 target: {name: "etcd${params.members}-1"}
                 podKill: {force: true}
-                recovery: {objectRef: {apiVersion: v1, kind: Pod, name: "etcd${params.members}-1"}, successCondition: ready(object), timeout: 2m}
+                recovery: {objectRef: {apiVersion: v1, kind: Pod, name: "etcd${params.members}-1"}, successCondition: ready(object), timeout: *after-deletion}
           - name: members-removed
             when: params.fault in ['cascade', 'remove-and-kill']
             wait: {objectRef: *stateful-set, successCondition: object.status.replicas == object.spec.replicas && object.status.readyReplicas == object.spec.replicas}
@@ -264,7 +265,7 @@ spec:
                   - {name: connections-reset, toxiproxy: *reset}
                   - {name: connections-closed-late, toxiproxy: *closed-late}
                   - {name: member-removed, target: *stateful-set, scale: *smallest-majority}
-                recovery: {objectRef: *stateful-set, successCondition: ready(object), timeout: 2m}
+                recovery: {objectRef: *stateful-set, successCondition: ready(object), timeout: *after-deletion}
           - {name: after-fault, sleep: {duration: 4s}}
 
       - name: verify
