@@ -124,7 +124,7 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
 
 async fn wait_for_addresses(pools: &[Rc<Pool>]) {
     for pool in pools {
-        pool.server().resolver.wait_until_known().await;
+        pool.server().resolver.wait_for_answer().await;
     }
 }
 

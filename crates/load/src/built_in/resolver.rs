@@ -7,7 +7,8 @@ use std::{
     time::Duration,
 };
 
-use tokio::{net::lookup_host, sync::watch, time::sleep};
+use dns_lookup::LookupErrorKind;
+use tokio::{sync::watch, task::spawn_blocking, time::sleep};
 
 use crate::recorder::Failure;
 use soak_analysis::load::cause;
@@ -19,7 +20,10 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 enum Addresses {
     Pending,
+    /// The lookup has failed, so the host may have addresses.
     Unknown(Failure),
+    /// The name server says that the host has no address, like a headless Service without a ready pod.
+    Absent(Failure),
     Known(Vec<SocketAddr>),
 }
 
@@ -34,7 +38,7 @@ impl Resolver {
             let (_, addresses) = watch::channel(Addresses::Known(vec![(address, port).into()]));
             return Self { addresses, calls: Cell::new(0) };
         }
-        Self::with_lookup(host, async move |host| lookup_host((host, port)).await.map(Vec::from_iter))
+        Self::with_lookup(host, async move |host| ask_name_server(host.to_owned(), port).await)
     }
 
     fn with_lookup(host: &str, look_up: impl AsyncFnMut(&str) -> io::Result<Vec<SocketAddr>> + 'static) -> Self {
@@ -48,9 +52,9 @@ impl Resolver {
         matches!(*self.addresses.borrow(), Addresses::Pending)
     }
 
-    /// Waits until a lookup has succeeded.
-    pub async fn wait_until_known(&self) {
-        _ = self.addresses.clone().wait_for(|it| matches!(it, Addresses::Known(_))).await;
+    /// Waits until the name server has answered. A host without addresses is an outage, which a longer wait would hide.
+    pub async fn wait_for_answer(&self) {
+        _ = self.addresses.clone().wait_for(|it| matches!(it, Addresses::Known(_) | Addresses::Absent(_))).await;
     }
 
     /// Returns the addresses. Each call starts with the next one, so that all pods of a headless Service get requests.
@@ -62,10 +66,20 @@ impl Resolver {
                 let (earlier, later) = addresses.split_at(self.calls.replace(self.calls.get() + 1) % addresses.len());
                 Ok([later, earlier].concat())
             }
-            Ok(Addresses::Unknown(failure)) => Err(failure.clone()),
+            Ok(Addresses::Unknown(failure) | Addresses::Absent(failure)) => Err(failure.clone()),
             Ok(Addresses::Pending) | Err(_) => Err(Failure::new(cause::DNS, "the lookup was canceled")),
         }
     }
+}
+
+/// Returns no addresses if the host has none, and an error if the lookup fails. The standard library has one error for both.
+async fn ask_name_server(host: String, port: u16) -> io::Result<Vec<SocketAddr>> {
+    spawn_blocking(move || match dns_lookup::lookup_host(&host) {
+        Ok(addresses) => Ok(addresses.map(|address| (address, port).into()).collect()),
+        Err(error) if matches!(error.kind(), LookupErrorKind::NoName | LookupErrorKind::NoData) => Ok(Vec::new()),
+        Err(error) => Err(error.into()),
+    })
+    .await?
 }
 
 async fn keep_current(
@@ -73,6 +87,7 @@ async fn keep_current(
     mut look_up: impl AsyncFnMut(&str) -> io::Result<Vec<SocketAddr>>,
     sender: watch::Sender<Addresses>,
 ) {
+    let failure = |problem: &str| Failure::new(cause::DNS, format!("failed to resolve {host}: {problem}"));
     let mut is_known = false;
     while !sender.is_closed() {
         match look_up(&host).await {
@@ -83,11 +98,8 @@ async fn keep_current(
                 is_known = true;
             }
             _ if is_known => {}
-            result => {
-                let problem = result.err().map_or_else(|| "it has no address".into(), |error| error.to_string());
-                let failure = Failure::new(cause::DNS, format!("failed to resolve {host}: {problem}"));
-                sender.send_replace(Addresses::Unknown(failure));
-            }
+            Ok(_) => _ = sender.send_replace(Addresses::Absent(failure("it has no address"))),
+            Err(error) => _ = sender.send_replace(Addresses::Unknown(failure(&error.to_string()))),
         }
         sleep(if is_known { INTERVAL } else { RETRY_INTERVAL }).await;
     }
@@ -99,26 +111,58 @@ mod tests {
 
     use super::*;
 
+    fn run(test: impl Future<Output = ()>) {
+        let runtime =
+            Builder::new_current_thread().enable_time().start_paused(true).build_local(LocalOptions::default());
+        runtime.unwrap().block_on(test);
+    }
+
+    /// Returns a resolver whose name server is silent after these answers.
+    fn with_answers(answers: [io::Result<Vec<SocketAddr>>; 3]) -> Resolver {
+        let mut answers = answers.into_iter();
+        Resolver::with_lookup("shop", async move |_: &str| match answers.next() {
+            Some(answer) => answer,
+            None => std::future::pending().await,
+        })
+    }
+
+    fn lost() -> io::Result<Vec<SocketAddr>> {
+        Err(io::Error::other("lost"))
+    }
+
     #[test]
     fn known_addresses_stay_in_use_while_name_server_fails_or_is_silent() {
         let [first, second]: [SocketAddr; 2] = ["10.0.0.1:80", "10.0.0.2:80"].map(|it| it.parse().unwrap());
-        let mut answers =
-            vec![Err(io::Error::other("lost")), Ok(vec![second, first]), Err(io::Error::other("unknown"))];
-        let look_up = async move |_: &str| match answers.pop() {
-            Some(answer) => answer,
-            None => std::future::pending().await,
-        };
-        let runtime =
-            Builder::new_current_thread().enable_time().start_paused(true).build_local(LocalOptions::default());
-        runtime.unwrap().block_on(async {
-            let resolver = Resolver::with_lookup("shop", look_up);
+        run(async {
+            let resolver = with_answers([lost(), Ok(vec![second, first]), lost()]);
             assert!(resolver.is_pending());
             assert_eq!(resolver.resolve().await.unwrap_err().cause, cause::DNS);
-            resolver.wait_until_known().await;
+            resolver.wait_for_answer().await;
             for expected in [[first, second], [second, first], [first, second], [second, first]] {
                 assert_eq!(resolver.resolve().await.unwrap(), expected);
                 sleep(INTERVAL).await;
             }
+        });
+    }
+
+    #[test]
+    fn wait_for_answer_does_not_hide_that_host_has_no_address() {
+        let address: SocketAddr = "10.0.0.1:80".parse().unwrap();
+        run(async {
+            let resolver = with_answers([lost(), Ok(Vec::new()), Ok(vec![address])]);
+            resolver.wait_for_answer().await;
+            assert_eq!(resolver.resolve().await.unwrap_err().cause, cause::DNS);
+            sleep(INTERVAL).await;
+            assert_eq!(resolver.resolve().await.unwrap(), [address]);
+        });
+    }
+
+    #[test]
+    fn name_that_cannot_exist_is_answered_without_addresses() {
+        run(async {
+            assert!(ask_name_server("localhost".into(), 80).await.unwrap().contains(&([127, 0, 0, 1], 80).into()));
+            // The C library rejects the empty label without a request.
+            assert_eq!(ask_name_server("shop..invalid".into(), 80).await.unwrap(), []);
         });
     }
 }
