@@ -86,18 +86,18 @@ spec:
                     body: "{}"
                     successCondition: response.json.leader == response.json.header.member_id
                 podKill: {force: true}
-                recovery: &leader-is-healthy
-                  probe: {url: "http://${steps.members.outputs.leaderAddress}:2381/health", successCondition: response.status == 200}
+                recovery: &leader-is-replaced
+                  probe: &leader-health {url: "http://${steps.members.outputs.leaderAddress}:2381/health", successCondition: response.status == 200}
                   # A connection of Toxiproxy to a deleted pod can hang for 135 s, and it accepts no other one in that time.
                   timeout: &after-deletion 160s
           - name: kill-process
             when: params.fault == 'kill-process'
             inject:
-              template: {target: &leader {name: "${steps.members.outputs.leader}"}, process: {container: etcd, signal: SIGKILL}, recovery: *leader-is-healthy}
+              template: {target: &leader {name: "${steps.members.outputs.leader}"}, process: {container: etcd, signal: SIGKILL}, recovery: &leader-is-healthy {probe: *leader-health, timeout: 2m}}
           - name: kill-all
             when: params.fault == 'kill-all'
             inject:
-              template: {target: {selector: *members, percent: 100}, podKill: {force: true}, recovery: *leader-is-healthy}
+              template: {target: {selector: *members, percent: 100}, podKill: {force: true}, recovery: *leader-is-replaced}
           - name: terminate-follower
             when: params.fault == 'terminate-follower'
             inject:
