@@ -31,6 +31,7 @@ pub struct ImageSpec {
     entrypoint: Vec<String>,
     command: Vec<String>,
     user: Option<u32>,
+    compression: Compression,
 }
 
 impl ImageSpec {
@@ -42,6 +43,7 @@ impl ImageSpec {
             entrypoint: Vec::new(),
             command: Vec::new(),
             user: None,
+            compression: Compression::fast(),
         }
     }
 
@@ -110,6 +112,13 @@ impl ImageSpec {
         self.user = Some(uid);
         self
     }
+
+    /// Makes the image smaller, which takes longer.
+    #[must_use]
+    pub fn small(mut self) -> Self {
+        self.compression = Compression::default();
+        self
+    }
 }
 
 /// Returns the sorted paths of all files below a directory.
@@ -145,7 +154,7 @@ pub fn build(spec: &ImageSpec) -> Result<PathBuf> {
         config["config"]["User"] = json!(format!("{user}:{user}"));
     }
     let config = serde_json::to_vec(&config)?;
-    let layer = compress(&layer)?;
+    let layer = compress(&layer, spec.compression)?;
     let manifest = serde_json::to_vec(&json!({
         "schemaVersion": 2,
         "mediaType": "application/vnd.oci.image.manifest.v1+json",
@@ -178,8 +187,8 @@ pub fn build(spec: &ImageSpec) -> Result<PathBuf> {
 }
 
 /// Compresses a layer with gzip.
-fn compress(layer: &[u8]) -> Result<Vec<u8>> {
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+fn compress(layer: &[u8], compression: Compression) -> Result<Vec<u8>> {
+    let mut encoder = GzEncoder::new(Vec::new(), compression);
     encoder.write_all(layer)?;
     Ok(encoder.finish()?)
 }

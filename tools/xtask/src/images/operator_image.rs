@@ -33,7 +33,7 @@ pub fn for_tests() -> Result<PathBuf> {
 pub fn released() -> Result<PathBuf> {
     let files = workspace::released_files()?;
     let spec = ImageSpec::new(REFERENCE).file(&files.join("soak-operator"), "soak-operator", 0o755);
-    build(spec.file(&files.join(AUTHORITIES), AUTHORITIES, 0o644))
+    build(spec.file(&files.join(AUTHORITIES), AUTHORITIES, 0o644).small())
 }
 
 fn build(spec: ImageSpec) -> Result<PathBuf> {
