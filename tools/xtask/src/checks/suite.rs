@@ -38,11 +38,12 @@ const OLDER_KUBERNETES: [&str; 2] = ["1.30.3", "1.33.4"];
 /// Cluster for the fault campaign.
 const CAMPAIGN_CLUSTER: &str = "faulty";
 /// Half of the tests by duration. They run at the same time as the others.
-const LONG_TESTS: [&str; 9] = [
+const LONG_TESTS: [&str; 10] = [
     "consistency::",
     "crash::",
     "faults_node::",
     "first_soak::",
+    "injections::",
     "leaks::",
     "lifecycle::",
     "loads::",
@@ -50,15 +51,18 @@ const LONG_TESTS: [&str; 9] = [
     "object_store::",
 ];
 /// Slow tests of rare cases. Without a group, only `--all` includes them. The fault campaign also crashes the operator, and causes outages.
-const RARE_TESTS: [&str; 25] = [
+const RARE_TESTS: [&str; 28] = [
+    "attacker_does_not_stop_runs_of_other_tenants",
     "concurrent_writes_do_not_disturb_run",
     "delay_ends_on_time_although_helper_is_frozen",
     "dns_fault_survives_restart_of_container",
     "each_record_is_stored_once_despite_crashes_and_outages",
     "fault_remains_until_target_of_removed_version_is_deleted",
     "invalid_duration_without_admission_policy_fails_run",
+    "large_objects_of_one_tenant_do_not_fill_caches",
     "load_outlasts_tokens_that_live_30_seconds",
     "logs_and_artifacts_are_stored_after_outage",
+    "manifests_that_wait_for_server_count_towards_memory_of_namespace",
     "many_records_are_read_in_order_and_deleted_by_name",
     "missing_volume_and_rotated_log_are_named",
     "operator_without_crd_of_searches_serves_runs",
@@ -158,7 +162,7 @@ pub fn run(options: &Options) -> Result<()> {
         Some(Group::Chart) => with_cluster(CHART_CLUSTER, options, |cluster| chart(cluster, filter)),
         Some(Group::Installation) => install_on_new_cluster(options),
         Some(Group::Nodes) => on_several_nodes(options),
-        Some(Group::Hostile) => with_cluster(CLUSTER, options, |cluster| hostile(filter, &environment(cluster)?)),
+        Some(Group::Hostile) => with_cluster(CLUSTER, options, |cluster| hostile(filter, &environment(cluster)?, &[])),
         Some(Group::Faults) => campaign(options),
     }
 }
@@ -172,6 +176,8 @@ fn all(options: &Options) -> Result<()> {
         tools::debian("chromium")
     });
     lint()?;
+    // Built one at a time before their first use, the programs would use one core only.
+    part("build", || workspace::run("cargo", &["build", "--workspace", "--bins", "--tests"], &[]))?;
     unit(None)?;
     part("Go programs", || programs.join().map_err(|_| anyhow!("the build panicked"))?)?;
     part("secrets and scripts", audit::files)?;
@@ -185,8 +191,9 @@ fn all(options: &Options) -> Result<()> {
     part("accuracy of loads", bench::check_load_accuracy)?;
     with_cluster(CLUSTER, options, |cluster| {
         let environment = environment(cluster)?;
-        part("tests on a cluster", || on_cluster(&environment, if options.all { &[] } else { &RARE_TESTS }))?;
-        part("attacks", || hostile(None, &environment))?;
+        let skipped: &[&str] = if options.all { &[] } else { &RARE_TESTS };
+        part("tests on a cluster", || on_cluster(&environment, skipped))?;
+        part("attacks", || hostile(None, &environment, skipped))?;
         if options.all {
             part("dashboards", || dashboards(environment.clone()))?;
             part("CI soak", || ci_soak::run(cluster, None, None))?;
@@ -330,7 +337,6 @@ fn campaign(options: &Options) -> Result<()> {
 
 /// Runs the long tests and all others at the same time.
 fn on_cluster(environment: &[(&str, String)], skipped: &[&str]) -> Result<()> {
-    let skip = |name| ["--skip", name];
     let common: Vec<&str> = skipped.iter().copied().flat_map(skip).chain([THREADS]).collect();
     let long = [&LONG_TESTS[..], &common].concat();
     let others: Vec<&str> = LONG_TESTS.into_iter().flat_map(skip).chain(common).collect();
@@ -339,6 +345,10 @@ fn on_cluster(environment: &[(&str, String)], skipped: &[&str]) -> Result<()> {
         let others = run_tests("cluster", &others, environment);
         long.join().map_err(|_| anyhow!("the long tests panicked"))?.and(others)
     })
+}
+
+const fn skip(name: &str) -> [&str; 2] {
+    ["--skip", name]
 }
 
 /// Runs tests of a program below `tests/`.
@@ -357,12 +367,13 @@ fn last_json(program: &str, filter: &str, environment: &[(&str, String)]) -> Res
 }
 
 /// Runs the attacks. Prints the number of attacks, the number of successful attacks, and the highest measurements.
-fn hostile(filter: Option<&str>, environment: &[(&str, String)]) -> Result<()> {
+fn hostile(filter: Option<&str>, environment: &[(&str, String)], skipped: &[&str]) -> Result<()> {
     let parts = filter
         .map_or_else(|| vec![vec!["--skip", EXCLUSIVE_TESTS], vec![EXCLUSIVE_TESTS]], |filter| vec![vec![filter]]);
+    let common: Vec<&str> = skipped.iter().copied().flat_map(skip).chain(["--show-output", THREADS]).collect();
     let (mut succeeded, mut lines) = (true, Vec::new());
     for part in parts {
-        let result = read_tests("hostile", &[&part[..], &["--show-output", THREADS]].concat(), environment)?;
+        let result = read_tests("hostile", &[&part[..], &common].concat(), environment)?;
         succeeded &= result.0;
         lines.extend(result.1);
     }
