@@ -8,6 +8,7 @@ mod demo;
 mod examples;
 mod existing_cluster;
 mod generate;
+mod go;
 mod images;
 mod kubectl;
 mod long_run;

@@ -15,7 +15,11 @@ use std::{
 use anyhow::{Context, Result, bail};
 use sha2::{Digest, Sha256};
 
-use crate::{images::image, workspace};
+use crate::{
+    go::{self, Prefer},
+    images::image,
+    workspace,
+};
 
 /// Go program. `tools/xtask/go/MODULE/go.mod` and `go.sum` pin the versions of its modules.
 struct Tool {
@@ -71,8 +75,6 @@ const PACKAGES: &[(&str, &str)] = &[
     ("/usr/sbin/conntrack", "conntrack"),
     ("/bin/busybox", "busybox-static"),
 ];
-/// Maximum number of attempts to download Go modules.
-const DOWNLOAD_ATTEMPTS: u32 = 4;
 /// Maximum time to wait for another process that installs packages.
 const APT_LOCK_TIMEOUT: Duration = Duration::from_mins(10);
 /// Latest version of Kubernetes on conda-forge.
@@ -213,49 +215,18 @@ fn source_digest(tool: &Tool) -> Result<String> {
 }
 
 fn build_one(tool: &Tool, directory: &Path, binary: &Path) -> Result<()> {
-    download(directory)?;
+    go::download(directory)?;
     let version = kubernetes_version(directory)?;
     let flags = format!(
         "-s -w -X k8s.io/component-base/version.gitVersion=v{version} -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37"
     );
     let new = binary.with_extension("new");
     fs::create_dir_all(binary.parent().context("the program has no directory")?)?;
-    let output = Command::new("go")
-        .args(["build", "-trimpath", "-mod=readonly", "-gcflags=all=-dwarf=false", "-ldflags", &flags, "-o"])
-        .arg(&new)
-        .arg(tool.package)
-        .current_dir(directory)
-        .env("CGO_ENABLED", "0")
-        .env("GOFLAGS", "")
-        // The compiler is faster with fewer garbage collections.
-        .env("GOGC", "400")
-        .output()
-        .context("failed to start go; install Go 1.26")?;
-    if !output.status.success() {
-        bail!("{}", String::from_utf8_lossy(&output.stderr));
-    }
+    // Kubernetes is the busiest program of a cluster, and a benchmark compares the built-in generator with vegeta.
+    let prefer = if matches!(tool.module, "kubernetes" | "vegeta") { Prefer::FastProgram } else { Prefer::FastBuild };
+    go::compile("build", directory, prefer, &["-ldflags", &flags, "-o", &new.to_string_lossy(), tool.package])?;
     // Rename only complete programs.
     fs::rename(&new, binary)?;
-    Ok(())
-}
-
-fn download(directory: &Path) -> Result<()> {
-    for attempt in 1..=DOWNLOAD_ATTEMPTS {
-        let output = Command::new("go")
-            .args(["mod", "download"])
-            .current_dir(directory)
-            .output()
-            .context("failed to start go; install Go 1.26")?;
-        if output.status.success() {
-            return Ok(());
-        }
-        let text = String::from_utf8_lossy(&output.stderr).into_owned();
-        if attempt == DOWNLOAD_ATTEMPTS {
-            bail!("failed to download Go modules: {text}");
-        }
-        eprintln!("  download failed, retrying: {}", text.lines().last().unwrap_or_default());
-        thread::sleep(Duration::from_secs(u64::from(attempt) * 3));
-    }
     Ok(())
 }
 
@@ -293,12 +264,9 @@ pub fn prometheus() -> Result<PathBuf> {
 
 /// Returns the directory with the source of a Go module that `tools/xtask/go/WRAPPER/go.mod` requires.
 pub fn module_source(wrapper: &str, module: &str) -> Result<PathBuf> {
-    let mut go = Command::new("go");
-    go.args(["list", "-m", "-f={{.Dir}}", module]);
     let directory = workspace::root().join("tools/xtask/go").join(wrapper);
-    download(&directory)?;
-    let output = go.current_dir(directory).output().context("failed to start go; install Go 1.26")?;
-    Ok(String::from_utf8(output.stdout)?.trim().into())
+    go::download(&directory)?;
+    Ok(go::run(&directory, &["list", "-m", "-f={{.Dir}}", module])?.trim().into())
 }
 
 /// Returns the path of nginx.

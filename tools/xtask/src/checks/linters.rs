@@ -4,7 +4,12 @@ use std::{collections::BTreeSet, path::Path};
 
 use anyhow::Result;
 
-use crate::{checks::text, images::python, tools, workspace};
+use crate::{
+    checks::text,
+    go::{self, Prefer},
+    images::python,
+    tools, workspace,
+};
 
 /// Files that are older than these lints, one path in each line.
 const EXEMPT: &str = include_str!("../../unlinted-files.txt");
@@ -33,13 +38,14 @@ pub fn run() -> Result<()> {
             &[],
         )?;
     }
-    let packages: BTreeSet<&Path> = select(paths(), "go").into_iter().filter_map(|it| Path::new(it).parent()).collect();
-    packages.into_iter().try_for_each(|package| {
-        let directory = workspace::root().join(package);
-        ["vet", "test"]
-            .into_iter()
-            .try_for_each(|it| workspace::run("go", &["-C", &directory.to_string_lossy(), it, "."], &[]))
-    })
+    let sources = select(paths(), "go");
+    for (verb, suffix) in [("vet", ".go"), ("test", "_test.go")] {
+        let files = sources.iter().filter(|path| path.ends_with(suffix));
+        for package in files.filter_map(|path| Path::new(path).parent()).collect::<BTreeSet<_>>() {
+            eprint!("{}", go::compile(verb, &workspace::root().join(package), Prefer::FastBuild, &["."])?);
+        }
+    }
+    Ok(())
 }
 
 fn check_types(path: &str) -> Result<()> {

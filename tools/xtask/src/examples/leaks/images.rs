@@ -9,6 +9,7 @@ use anyhow::{Context, Result};
 
 use crate::{
     cluster::Running,
+    go::{self, Prefer},
     images::{
         image::{self, ImageSpec},
         servers::{self, USER},
@@ -48,8 +49,7 @@ pub fn load_all(cluster: &Running) -> Result<()> {
 /// Builds the image `localhost/leaks-go:1`, which has no shell.
 pub fn go() -> Result<PathBuf> {
     let program = output("go")?.join("server");
-    let arguments = ["-C", &text(&source("go")), "build", "-trimpath", "-ldflags=-s -w", "-o", &text(&program), "."];
-    workspace::run("go", &arguments, &[("CGO_ENABLED", "0")])?;
+    go::compile("build", &source("go"), Prefer::FastProgram, &["-ldflags=-s -w", "-o", &text(&program), "."])?;
     image::build(&servers::server("localhost/leaks-go:1", &program))
 }
 

@@ -8,6 +8,7 @@ use super::{CLUSTERS, DIRECTORY, NAMESPACE};
 use crate::{
     cluster::Running,
     examples::example,
+    go::{self, Prefer},
     images::{
         image::{self, ImageSpec},
         operator_image, python, servers, toxiproxy,
@@ -38,9 +39,8 @@ pub fn install(cluster: &Running, kubectl: &Kubectl) -> Result<()> {
 
 fn history() -> Result<PathBuf> {
     let program = workspace::target().join("examples/etcd-history");
-    let build =
-        ["-C", "examples/etcd-history", "build", "-trimpath", "-buildvcs=false", "-o", &program.to_string_lossy(), "."];
-    workspace::run("go", &build, &[("CGO_ENABLED", "0")])?;
+    let source = workspace::root().join("examples/etcd-history");
+    go::compile("build", &source, Prefer::FastProgram, &["-o", &program.to_string_lossy(), "."])?;
     let spec = ImageSpec::new("localhost/etcd-history:1").file(&program, "bin/etcd-history", 0o755);
     image::build(&spec.entrypoint(&["/bin/etcd-history"]))
 }
