@@ -7,19 +7,24 @@ pub mod process;
 
 use std::{
     env,
+    fmt::Debug,
     fs::{self, File},
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
     time::{Duration, Instant},
 };
 
+use futures::StreamExt;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::{
-    Api, Client, Config, ResourceExt,
+    Api, Client, Config, Resource, ResourceExt,
     api::{ListParams, Patch, PatchParams, PostParams},
     config::{KubeConfigOptions, Kubeconfig},
+    runtime::watcher::watch_object,
 };
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use tokio::time::{sleep, timeout_at};
 
 use soak_api::{
     ConditionStatus, SoakRun,
@@ -29,6 +34,11 @@ use soak_api::{
 
 /// Time limit for each wait of a test. On a busy machine, a pod can take 20 times as long to start.
 pub const TIMEOUT: Duration = Duration::from_mins(5);
+
+/// Time between two checks at the start of a wait.
+const MIN_PAUSE: Duration = Duration::from_millis(50);
+/// Time between two checks of a long wait. At the shortest pause, each waiting test would use a quarter of a core.
+const MAX_PAUSE: Duration = Duration::from_millis(250);
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 
@@ -179,19 +189,8 @@ impl Namespace {
 
     /// Waits until a run meets a condition. `expected` completes the sentence "the run never ...".
     pub async fn wait_until(&self, name: &str, expected: &str, condition: impl Fn(&SoakRun) -> bool) -> SoakRun {
-        let runs = self.runs();
-        let mut last = None;
-        let found = poll(
-            || async {
-                let run = runs.get(name).await.ok()?;
-                let met = condition(&run);
-                (met, run).into()
-            },
-            &mut last,
-        )
-        .await;
-        found.unwrap_or_else(|| {
-            panic!("run {name} never {expected}; its status is {:#}", json!(last.map(|run: SoakRun| run.status)))
+        watch_until(self.runs(), name, condition).await.unwrap_or_else(|last| {
+            panic!("run {name} never {expected}; its status is {:#}", json!(last.map(|run| run.status)))
         })
     }
 
@@ -238,25 +237,34 @@ pub fn is_condition(run: &SoakRun, type_: &str, status: ConditionStatus) -> bool
     condition::find(&conditions, type_).is_some_and(|it| it.status == status)
 }
 
-async fn poll<T, F: Future<Output = Option<(bool, T)>>>(check: impl Fn() -> F, last: &mut Option<T>) -> Option<T> {
+/// Returns the first version of an object that meets a condition. After [`TIMEOUT`], the error has the last version.
+pub async fn watch_until<K>(api: Api<K>, name: &str, condition: impl Fn(&K) -> bool) -> Result<K, Option<K>>
+where
+    K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
+{
     let deadline = Instant::now() + TIMEOUT;
-    while Instant::now() < deadline {
-        if let Some((met, value)) = check().await {
-            if met {
-                return Some(value);
-            }
-            *last = Some(value);
+    let mut versions = watch_object(api, name).boxed();
+    let mut last = None;
+    while let Ok(Some(version)) = timeout_at(deadline.into(), versions.next()).await {
+        match version {
+            Ok(Some(object)) if condition(&object) => return Ok(object),
+            Ok(object) => last = object.or(last),
+            Err(_) => sleep(MAX_PAUSE).await,
         }
-        tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    None
+    Err(last)
 }
 
 /// Waits until `check` returns a value.
 pub async fn wait_for<T, F: Future<Output = Option<T>>>(expected: &str, check: impl Fn() -> F) -> T {
-    let mut last = None;
-    let found = poll(|| async { check().await.map(|value| (true, value)) }, &mut last).await;
-    found.unwrap_or_else(|| panic!("timed out after {TIMEOUT:?} while waiting for {expected}"))
+    let started = Instant::now();
+    while started.elapsed() < TIMEOUT {
+        if let Some(value) = check().await {
+            return value;
+        }
+        sleep((started.elapsed() / 10).clamp(MIN_PAUSE, MAX_PAUSE)).await;
+    }
+    panic!("timed out after {TIMEOUT:?} while waiting for {expected}")
 }
 
 /// Installs the CRDs and the admission policy from the code, and waits until the API server serves the kinds.

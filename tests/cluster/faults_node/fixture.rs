@@ -1,7 +1,5 @@
 //! Shared fixture for tests of faults.
 
-use std::time::Duration;
-
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
     Api, ResourceExt,
@@ -125,21 +123,13 @@ impl Fixture {
     }
 
     pub async fn wait_until(&self, name: &str, phase: InjectionPhase) -> FailureInjection {
-        let last = std::sync::Mutex::new(None);
-        let found = tokio::time::timeout(support::TIMEOUT, async {
-            loop {
-                let injection = self.injections().get(name).await.unwrap();
-                let status = injection.status.clone().unwrap_or_default();
-                if status.phase == phase {
-                    return injection;
-                }
-                assert!(!status.phase.is_final() || phase.is_final(), "{name} finished with {:#}", json!(status));
-                *last.lock().unwrap() = Some(status);
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        })
-        .await;
-        found.unwrap_or_else(|_| panic!("{name} never reached {phase:?}: {:#}", json!(*last.lock().unwrap())))
+        let has_phase = |injection: &FailureInjection| {
+            let status = injection.status.clone().unwrap_or_default();
+            assert!(!status.phase.is_final() || phase.is_final(), "{name} finished with {:#}", json!(status));
+            status.phase == phase
+        };
+        let found = support::watch_until(self.injections(), name, has_phase).await;
+        found.unwrap_or_else(|last| panic!("{name} never reached {phase:?}: {:#}", json!(last.map(|it| it.status))))
     }
 
     pub async fn wait_until_injected(&self, name: &str) -> FailureInjection {
