@@ -1,4 +1,4 @@
-//! Calls of the Go toolchain. All have the same options, because Go compiles each package again for other ones.
+//! Calls of the Go toolchain. Go compiles a package again for other options, so there are only two sets, which share the standard library.
 
 use std::{path::Path, process::Command, thread, time::Duration};
 
@@ -7,11 +7,12 @@ use anyhow::{Context, Result, bail};
 /// Maximum number of attempts to download modules.
 const DOWNLOAD_ATTEMPTS: u32 = 4;
 
-/// The time that a build saves.
+/// Choice between a short build and a fast program.
 #[derive(Clone, Copy)]
 pub enum Prefer {
     /// Inlines only in the standard library.
     FastBuild,
+    /// Inlines in all packages.
     FastProgram,
 }
 
