@@ -14,7 +14,7 @@ use kube::{
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-use crate::support::{Namespace, Operator, is_running, script, wait_for};
+use crate::support::{Namespace, Operator, is_running, script, wait_for, watch_until};
 use soak_api::{
     FailureInjection,
     status::injection::{EntryState, InjectionPhase, RevertAction},
@@ -59,18 +59,17 @@ pub async fn inject(namespace: &Namespace, name: &str, mut spec: Value) -> Failu
 }
 
 pub async fn wait_until(namespace: &Namespace, name: &str, phase: InjectionPhase) -> FailureInjection {
-    let api = injections(namespace);
-    wait_for(&format!("phase {} of injection {name}", phase.as_str()), || async {
-        let injection = api.get(name).await.ok()?;
+    let has_phase = |injection: &FailureInjection| {
         let current = injection.status.as_ref().map(|it| it.phase).unwrap_or_default();
         assert!(
             current == phase || !current.is_final(),
             "{name} finished in another phase: {:#}",
             json!(injection.status)
         );
-        (current == phase).then_some(injection)
-    })
-    .await
+        current == phase
+    };
+    let found = watch_until(injections(namespace), name, has_phase).await;
+    found.unwrap_or_else(|last| panic!("{name} never reached {phase:?}: {:#}", json!(last.map(|it| it.status))))
 }
 
 async fn wait_until_deleted(namespace: &Namespace, name: &str) {
@@ -558,8 +557,8 @@ async fn namespace_with_active_injection_can_be_deleted() {
     create_map(&namespace, "settings").await;
     inject(&namespace, "patch", map_fault("settings", "1h")).await;
     wait_until(&namespace, "patch", InjectionPhase::Injected).await;
-    let (client, name) = (namespace.client.clone(), namespace.name.clone());
-    namespace.delete().await;
+    namespace.request_deletion().await;
+    let Namespace { client, name } = namespace;
     let all: Api<k8s_openapi::api::core::v1::Namespace> = Api::all(client);
     wait_for("the deletion of the namespace", || async { all.get_opt(&name).await.ok()?.is_none().then_some(()) })
         .await;
@@ -930,7 +929,7 @@ async fn fault_ends_when_namespace_of_target_is_deleted() {
     wait_until(&namespace, "patch", InjectionPhase::Injected).await;
     // Kubernetes can delete the permissions before the target.
     other.bind_role("guest", "inject", "soak").await;
-    other.delete().await;
+    other.request_deletion().await;
     wait_until(&namespace, "patch", InjectionPhase::Recovered).await;
     namespace.delete().await;
 }

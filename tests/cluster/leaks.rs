@@ -54,7 +54,7 @@ async fn leaking_function_is_named_after_crash_of_operator() {
     };
     let first = operator(&namespace);
     let spec = json!({
-        // Without a limit, a stall of one second leaves 100 idle connections, which a run this short can't tell from a leak.
+        // Without a limit, a stall of one second leaves 100 idle connections, which look like a leak in a run this short.
         "loads": [{"name": "shop", "rate": 200, "http": {"requests": requests, "maxInFlight": 16}}],
         "phases": [{"name": "serve", "steps": [{"name": "serve", "sleep": {"duration": "70s"}}]}],
         "monitors": [monitor("leaking", "goroutine"), monitor("healthy", "none")],

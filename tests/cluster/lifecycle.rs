@@ -199,7 +199,7 @@ async fn undeletable_object_does_not_block_namespace_deletion() {
     bindings.delete("soak-maps", &DeleteParams::default()).await.unwrap();
     let (namespaces, name) = (Api::<k8s::Namespace>::all(namespace.client.clone()), namespace.name.clone());
     let start = Instant::now();
-    namespace.delete().await;
+    namespace.request_deletion().await;
     wait_for("the deletion of the namespace", || async {
         namespaces.get_opt(&name).await.ok()?.is_none().then_some(())
     })

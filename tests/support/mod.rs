@@ -18,7 +18,7 @@ use futures::StreamExt;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::{
     Api, Client, Config, Resource, ResourceExt,
-    api::{ListParams, Patch, PatchParams, PostParams},
+    api::{DeleteParams, ListParams, Patch, PatchParams, PostParams},
     config::{KubeConfigOptions, Kubeconfig},
     runtime::watcher::watch_object,
 };
@@ -27,7 +27,7 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, timeout_at};
 
 use soak_api::{
-    ConditionStatus, SoakRun,
+    ConditionStatus, FailureInjection, SoakRun,
     checkpoint::{RunPhase, StepStatus},
     status::condition,
 };
@@ -189,7 +189,7 @@ impl Namespace {
 
     /// Waits until a run meets a condition. `expected` completes the sentence "the run never ...".
     pub async fn wait_until(&self, name: &str, expected: &str, condition: impl Fn(&SoakRun) -> bool) -> SoakRun {
-        watch_until(self.runs(), name, condition).await.unwrap_or_else(|last| {
+        Box::pin(watch_until(self.runs(), name, condition)).await.unwrap_or_else(|last| {
             panic!("run {name} never {expected}; its status is {:#}", json!(last.map(|run| run.status)))
         })
     }
@@ -208,10 +208,28 @@ impl Namespace {
         maps.iter().map(|map| serde_json::from_str(&map.data.as_ref().unwrap()["record.json"]).unwrap()).collect()
     }
 
-    /// Deletes the namespace without waiting for the deletion to finish.
-    pub async fn delete(self) {
+    /// Starts to delete the namespace, as a user would. Finalizers are left to the operator.
+    pub async fn request_deletion(&self) {
         let namespaces: Api<k8s_openapi::api::core::v1::Namespace> = Api::all(self.client.clone());
-        let _ = namespaces.delete(&self.name, &kube::api::DeleteParams::background()).await;
+        let _ = namespaces.delete(&self.name, &DeleteParams::background()).await;
+    }
+
+    /// Deletes the namespace at the end of a test, without waiting.
+    ///
+    /// The operator ends with the test, so its finalizers would stay. Kubernetes would then search the namespace every few seconds.
+    pub async fn delete(self) {
+        self.request_deletion().await;
+        delete_despite_finalizers(self.runs()).await;
+        delete_despite_finalizers(Api::<FailureInjection>::namespaced(self.client, &self.name)).await;
+    }
+}
+
+async fn delete_despite_finalizers<K: Resource + Clone + DeserializeOwned + Debug>(api: Api<K>) {
+    // The operator can't add its finalizer to a deleted object again.
+    let _ = api.delete_collection(&DeleteParams::background(), &ListParams::default()).await;
+    let patch = Patch::Merge(json!({"metadata": {"finalizers": null}}));
+    for object in api.list_metadata(&ListParams::default()).await.into_iter().flatten() {
+        let _ = api.patch_metadata(&object.name_any(), &PatchParams::default(), &patch).await;
     }
 }
 

@@ -150,7 +150,7 @@ async fn fault_whose_credentials_were_deleted_with_namespace_is_left_behind() {
     operator.kill();
     secrets(&namespace).delete("hub-b", &DeleteParams::default()).await.unwrap();
     injections(&namespace).delete("there", &DeleteParams::default()).await.unwrap();
-    namespace.clone().delete().await;
+    namespace.request_deletion().await;
     let operator = start_operator(&namespace);
     wait_for("the deletion of the injection", || async {
         injections(&namespace).get_opt("there").await.ok()?.is_none().then_some(())
@@ -192,7 +192,7 @@ async fn namespace_deleted_during_outage_leaves_no_fault_on_other_cluster() {
     let operator = start_operator(&namespace);
     inject(&namespace, &remote).await;
     proxy.stop().await;
-    namespace.clone().delete().await;
+    namespace.request_deletion().await;
     wait_for("a failed revert", || async {
         assert!(!operator.read_log().contains("LeftBehind"));
         let status = injections(&namespace).get("there").await.ok()?.status?;

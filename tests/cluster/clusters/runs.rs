@@ -252,7 +252,7 @@ async fn namespace_deleted_during_outage_leaves_no_objects_on_other_cluster() {
     namespace.wait_until("run", "created its object", |run| is_running(run, "nap")).await;
     proxy.stop().await;
     secrets(&namespace).delete("hub-b", &DeleteParams::default()).await.unwrap();
-    namespace.clone().delete().await;
+    namespace.request_deletion().await;
     namespace.wait_until("run", "started its cleanup", |run| phase(run) == RunPhase::CleaningUp).await;
     let maps: Api<ConfigMap> = Api::namespaced(remote.client.clone(), &remote.name);
     assert!(maps.get_opt("there").await.unwrap().is_some());
