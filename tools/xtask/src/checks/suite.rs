@@ -50,15 +50,18 @@ const LONG_TESTS: [&str; 10] = [
     "many_cycles::",
     "object_store::",
 ];
-/// Slow tests of rare cases. Without a group, only `--all` includes them. The fault campaign also crashes the operator, and causes outages.
-const RARE_TESTS: [&str; 28] = [
+/// Slow tests of rare cases. Without a group, only `--all` includes them. The fault campaign also crashes the operator, starts two leaders, and causes outages.
+const RARE_TESTS: [&str; 36] = [
     "attacker_does_not_stop_runs_of_other_tenants",
     "concurrent_writes_do_not_disturb_run",
+    "cycles_of_three_days_lose_nothing",
     "delay_ends_on_time_although_helper_is_frozen",
     "dns_fault_survives_restart_of_container",
+    "each_record_fits_limit",
     "each_record_is_stored_once_despite_crashes_and_outages",
     "fault_remains_until_target_of_removed_version_is_deleted",
     "invalid_duration_without_admission_policy_fails_run",
+    "large_log_keeps_last_lines_and_uses_little_memory",
     "large_objects_of_one_tenant_do_not_fill_caches",
     "load_outlasts_tokens_that_live_30_seconds",
     "logs_and_artifacts_are_stored_after_outage",
@@ -67,6 +70,7 @@ const RARE_TESTS: [&str; 28] = [
     "missing_volume_and_rotated_log_are_named",
     "operator_without_crd_of_searches_serves_runs",
     "outage_that_delays_revert_is_not_recovery_time",
+    "record_of_invalid_spec_fits_limit",
     "records_are_complete_after_missing_responses",
     "records_are_complete_with_slow_store",
     "run_and_schedule_with_same_name_keep_their_roles",
@@ -78,7 +82,11 @@ const RARE_TESTS: [&str; 28] = [
     "run_succeeds_after_crash_when_record_is_stored",
     "run_succeeds_after_crash_while_background_step_stops",
     "run_succeeds_after_crashes_at_random_times",
+    "runs_that_start_together_share_watch",
     "second_field_manager_applies_admission_policy_without_conflict",
+    "single_cycle_can_take_three_days",
+    "two_leaders_repeat_no_steps",
+    "unreadable_status_is_counted_and_named_in_event",
     "waits_observe_all_earlier_writes_of_their_run",
 ];
 /// Attacks on an operator that watches all namespaces. No other test can run at the same time.
@@ -146,7 +154,7 @@ pub fn run(options: &Options) -> Result<()> {
         None => all(options),
         Some(Group::Lint) => lint(),
         Some(Group::Audit) => audit::files().and_then(|()| audit::workflows_and_dependencies()),
-        Some(Group::Unit) => unit(filter).and_then(|()| manifests(filter)),
+        Some(Group::Unit) => unit(filter.as_slice()).and_then(|()| manifests(filter)),
         Some(Group::Coverage) => audit::coverage(),
         Some(Group::Cluster) => with_cluster(CLUSTER, options, |cluster| {
             run_tests("cluster", &filter.into_iter().collect::<Vec<_>>(), &environment(cluster)?)
@@ -178,7 +186,8 @@ fn all(options: &Options) -> Result<()> {
     lint()?;
     // Built one at a time before their first use, the programs would use one core only.
     part("build", || workspace::run("cargo", &["build", "--workspace", "--bins", "--tests"], &[]))?;
-    unit(None)?;
+    let skipped: &[&str] = if options.all { &[] } else { &RARE_TESTS };
+    unit(&skipped.iter().copied().flat_map(skip).collect::<Vec<_>>())?;
     part("Go programs", || programs.join().map_err(|_| anyhow!("the build panicked"))?)?;
     part("secrets and scripts", audit::files)?;
     if options.all {
@@ -191,7 +200,6 @@ fn all(options: &Options) -> Result<()> {
     part("accuracy of loads", bench::check_load_accuracy)?;
     with_cluster(CLUSTER, options, |cluster| {
         let environment = environment(cluster)?;
-        let skipped: &[&str] = if options.all { &[] } else { &RARE_TESTS };
         part("tests on a cluster", || on_cluster(&environment, skipped))?;
         part("attacks", || hostile(None, &environment, skipped))?;
         if options.all {
@@ -256,10 +264,9 @@ fn lint() -> Result<()> {
     })
 }
 
-fn unit(filter: Option<&str>) -> Result<()> {
+fn unit(arguments: &[&str]) -> Result<()> {
     part("unit tests", || {
-        let arguments = ["test", "--workspace", "--lib", "--bins", "--"];
-        workspace::run("cargo", &arguments.into_iter().chain(filter).collect::<Vec<_>>(), &[])
+        workspace::run("cargo", &[&["test", "--workspace", "--lib", "--bins", "--"], arguments].concat(), &[])
     })?;
     part("generated files", || generate::generate(true))
 }
