@@ -2,6 +2,7 @@
 //!
 //! This folder needs no cluster, and may use no command.
 
+mod hints;
 pub(crate) mod loads;
 pub(crate) mod manifest;
 pub(crate) mod migration;

@@ -245,17 +245,12 @@ fn describe(schema: &Value, error: &ValidationError<'_>) -> Vec<PlanError> {
     let field = keyword.rsplit_once('/').and_then(|(parent, _)| schema.pointer(parent)).unwrap_or(&Value::Null);
     let value = &**error.instance();
     let problem = match error.kind() {
-        ValidationErrorKind::Type { .. }
-            if value.is_number() && field.to_string().contains("must be a duration") && accepted == "string" =>
-        {
-            format!("{value} has no unit; write a duration such as {value}s or {value}m")
-        }
         ValidationErrorKind::Type { .. } if accepted == "string" && value.is_boolean() => {
             let words = if *value == true { r#""y", "yes", "on" or "true""# } else { r#""n", "no", "off" or "false""# };
             format!("must have the type string; write {words} in quotes, because YAML reads them as {value}")
         }
         ValidationErrorKind::Type { .. } if accepted == "string" && value.is_number() => {
-            format!("must have the type string; write \"{value}\" in quotes")
+            super::hints::describe_number(&path, field, value)
         }
         ValidationErrorKind::Pattern { pattern } if pattern == TIME => {
             "must be a time with its zone, such as 2027-01-31T22:00:00Z or 2027-01-31T23:00:00+01:00".to_owned()
