@@ -205,7 +205,8 @@ pub struct HistoryIndex {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MAX_EXISTING_RUNS))]
     pub existing_runs: Vec<String>,
-    /// UIDs of the latest successful runs that the history limit has deleted. They remain in `baseline.lastRuns`.
+    /// UIDs of the latest successful runs that the history limit has deleted. They remain in `baseline.lastRuns` until a user deletes all other
+    /// successful runs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MAX_EXPIRED_RUNS))]
     pub expired_runs: Vec<String>,
@@ -220,6 +221,12 @@ impl HistoryIndex {
     /// Returns whether an existing run attempt has its entry.
     pub fn has_entry(&self, uid: &str, attempt: u32) -> bool {
         self.existing_runs.contains(&Self::key(uid, attempt))
+    }
+
+    /// Returns whether a run that the history limit hasn't deleted is missing among the UIDs of the existing runs.
+    pub fn has_lost_run(&self, uids: &[&str]) -> bool {
+        let mut known = self.existing_runs.iter().filter_map(|key| Some(key.split_once('/')?.0));
+        known.any(|uid| !uids.contains(&uid) && !self.expired_runs.iter().any(|expired| expired == uid))
     }
 
     fn is_empty(&self) -> bool {

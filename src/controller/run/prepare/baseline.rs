@@ -161,8 +161,12 @@ impl Loader<'_> {
     async fn find_candidates(&self) -> Result<(Vec<Candidate>, Option<String>), Problem> {
         // The status of the schedule names a run before it is deleted, so no run can be missing in both.
         let mut candidates = self.list_schedule().await?;
+        let is_alone = candidates.is_empty();
         let if_expired = |schedule: &SoakSchedule, entry: HistoryEntry| {
-            schedule.status.as_ref()?.history.expired_runs.contains(&entry.run.uid).then_some(entry)
+            let history = &schedule.status.as_ref()?.history;
+            // The schedule may not have noticed yet that a user has deleted all its runs.
+            let is_reset = is_alone && schedule.spec.successful_runs_history_limit > 0 && history.has_lost_run(&[]);
+            (!is_reset && history.expired_runs.contains(&entry.run.uid)).then_some(entry)
         };
         let mut lost = None;
         if let Some(history) = history::read(&self.task_ctx.ctx, &self.task_ctx.run, if_expired).await? {

@@ -60,6 +60,19 @@ fn run_that_user_deletes_does_not_expire() {
 }
 
 #[test]
+fn deletion_of_all_runs_starts_new_baseline_but_failed_nights_do_not() {
+    let mut world = World::new(&json!({}));
+    for night in 0..20 {
+        world.add_night(night, if night < 5 { History::Successful } else { History::Failed });
+        world.reconcile();
+    }
+    assert_eq!(world.status().history.expired_runs, ["uid-n0", "uid-n1"]);
+    world.observation.runs.clear();
+    world.reconcile();
+    assert_eq!((world.status().history.expired_runs.len(), world.remembered()), (0, names(0..20)));
+}
+
+#[test]
 fn full_quota_is_reported_and_does_not_keep_runs() {
     let mut world = World::new(&json!({"failedRunsHistoryLimit": 1}));
     (0..2).for_each(|night| world.add_night(night, History::Failed));
