@@ -134,6 +134,20 @@ fn checks_judge_requests_after_warm_up() {
 }
 
 #[test]
+fn rate_of_zero_with_confidence_fails_or_is_inconclusive() {
+    let checks = json!([{"name": "errors", "metric": "loads.shop", "statistic": "FailureRate", "max": "0%"}]);
+    let spec = merge(under_load(2, json!({})), json!({"criteria": {"confidence": "95%", "checks": checks}}));
+    for (failing_seconds, phase) in [(0, RunPhase::Inconclusive), (1, RunPhase::Failed)] {
+        let mut world = World::new(spec.clone());
+        let from = world.now + TimeDelta::seconds(30);
+        world.downtime = Some(from..from + TimeDelta::seconds(failing_seconds));
+        let status = world.run_for(HOUR);
+        assert_eq!(status.phase, phase, "{}", status.message);
+        assert!(status.message.contains("no number of requests proves a rate of 0"), "{}", status.message);
+    }
+}
+
+#[test]
 fn high_failure_rate_stops_load() {
     let mut world = World::new(under_load(60, json!({"stopAtFailureRate": "50%"})));
     world.downtime = Some(world.now + TimeDelta::seconds(30)..world.now + DAY);

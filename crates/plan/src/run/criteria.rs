@@ -115,11 +115,11 @@ fn parse_checks(
     let mut all = Vec::new();
     for (index, check) in checks.iter().enumerate() {
         let path = format!("spec.criteria.checks[{index}]");
-        let parsed = metrics.parse_check(check, &path)?;
-        if confidence.is_some() && parsed.iter().any(is_unprovable) {
-            let problem = "must be above 0% with spec.criteria.confidence, because no number of requests proves a rate of 0; \
+        let mut parsed = metrics.parse_check(check, &path)?;
+        for check in parsed.iter_mut().filter(|check| confidence.is_some() && check.is_unprovable()) {
+            let problem = "can't succeed with spec.criteria.confidence, because no number of requests proves a rate of 0; \
                            use a threshold such as 0.01%, add a window, or remove the confidence";
-            return Err(PlanError::new(format!("{path}.max"), problem));
+            check.warning = Some(PlanError::new(format!("{path}.max"), problem));
         }
         all.extend(parsed);
         if all.len() > MAX_CHECKS {
@@ -130,11 +130,13 @@ fn parse_checks(
     Ok(all)
 }
 
-/// Returns whether a check allows no failed request, and compares an interval with that.
-fn is_unprovable(check: &CheckPlan) -> bool {
-    matches!(check.metric.source, MetricSource::Load { figure: LoadFigure::Outcomes, .. })
-        && check.time.window.is_none()
-        && check.range.max <= 0.0
+impl CheckPlan {
+    /// Returns whether the check allows no failed request, which no confidence interval can prove.
+    pub fn is_unprovable(&self) -> bool {
+        matches!(self.metric.source, MetricSource::Load { figure: LoadFigure::Outcomes, .. })
+            && self.time.window.is_none()
+            && self.range.max <= 0.0
+    }
 }
 
 /// Marks the monitors that the conditions of phases, steps or the coverage read.

@@ -294,6 +294,9 @@ impl Evaluation<'_> {
     }
 
     fn verdict(&self, measured: &Measured, range: Range) -> Verdict {
+        if self.needs_proof && self.check.is_unprovable() && range.max <= 0.0 {
+            return if measured.measurement.value > 0.0 { Verdict::Failed } else { Verdict::Inconclusive };
+        }
         measured.verdict.unwrap_or_else(|| measured.measurement.compare(with_rounding(range), self.needs_proof))
     }
 
@@ -309,7 +312,9 @@ impl Evaluation<'_> {
             }
             (Verdict::Failed, _) => (Outcome::Failed, String::new()),
             (_, Some(gaps)) => (Outcome::Inconclusive, gaps),
-            (Verdict::Inconclusive, None) if is_explained => (Outcome::Inconclusive, String::new()),
+            (Verdict::Inconclusive, None) if is_explained || self.check.is_unprovable() => {
+                (Outcome::Inconclusive, String::new())
+            }
             (Verdict::Inconclusive, None) if let Some(outlier) = measurement.outlier => {
                 let outlier = format::value(outlier, self.check.metric.unit.symbol());
                 (

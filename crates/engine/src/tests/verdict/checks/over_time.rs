@@ -241,9 +241,6 @@ fn invalid_time_names_field_and_cure() {
         let error = error(fields, json!({}));
         assert!(error.contains(part), "{error}");
     }
-    let error =
-        error(json!({"metric": "loads.shop", "statistic": "FailureRate", "max": "0%"}), json!({"confidence": "95%"}));
-    assert!(error.contains("checks[0].max: must be above 0%"), "{error}");
 }
 
 #[test]
