@@ -58,6 +58,38 @@ async fn volume_is_full_until_revert_but_node_is_never_filled() {
 }
 
 #[tokio::test]
+async fn claim_on_larger_file_system_is_not_filled() {
+    let (fixture, _) = create_writer().await;
+    let rules = json!([{"apiGroups": [""], "resources": ["persistentvolumeclaims"], "verbs": ["get"]}]);
+    fixture.team.allow("claims", rules).await;
+    // The shared memory of the node stands for the export of all tenants.
+    let name = &fixture.team.name;
+    let directory = format!("/dev/shm/{name}");
+    let size = json!({"storage": "1Mi"});
+    let spec = json!({"capacity": size, "accessModes": ["ReadWriteOnce"], "storageClassName": name, "hostPath": {"path": directory, "type": "DirectoryOrCreate"}});
+    let volumes: kube::Api<k8s_openapi::api::core::v1::PersistentVolume> = kube::Api::all(fixture.team.client.clone());
+    let volume = serde_json::from_value(json!({"metadata": {"name": name}, "spec": spec})).unwrap();
+    volumes.create(&kube::api::PostParams::default(), &volume).await.unwrap();
+    let spec = json!({"resources": {"requests": size}, "accessModes": ["ReadWriteOnce"], "storageClassName": name});
+    fixture
+        .team
+        .apply(json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": spec}))
+        .await;
+    let mut tenant = pod("tenant", "echo started; sleep 999");
+    tenant["spec"]["volumes"][0] = json!({"name": "data", "persistentVolumeClaim": {"claimName": "data"}});
+    fixture.create_pod(tenant).await;
+    fixture.wait_for_output("tenant", "started").await;
+    fixture
+        .inject("shared", json!({"target": {"name": "tenant"}, "volumeFill": {"usedPercent": 1}, "duration": "1s"}))
+        .await;
+    let status = fixture.wait_until("shared", InjectionPhase::Failed).await.status.unwrap();
+    assert!(status.message.contains("the claim has 1 MiB, but its file system has"), "{}", status.message);
+    volumes.delete(name, &kube::api::DeleteParams::default()).await.unwrap();
+    _ = std::fs::remove_dir(directory);
+    fixture.delete().await;
+}
+
+#[tokio::test]
 async fn space_returns_while_operator_is_down() {
     let (mut fixture, uid) = create_writer().await;
     for (name, duration) in [("timed", "20s"), ("killed", "10m")] {

@@ -3283,6 +3283,9 @@ spec:
                     undo:
                       description: Deprecated.
                       x-kubernetes-preserve-unknown-fields: true
+                    warning:
+                      description: Safeguard that is missing because the injection lacks a permission.
+                      type: string
                   required:
                   - target
                   type: object

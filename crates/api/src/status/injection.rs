@@ -335,6 +335,9 @@ pub struct JournalEntry {
     /// Latest observation of the target.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
+    /// Safeguard that is missing because the injection lacks a permission.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub warning: String,
     /// Whether the operator must check that the fault still exists before it reverts the fault.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_check: bool,

@@ -112,6 +112,9 @@ impl InjectionMachine<'_> {
                 if let Some(warning) = warning {
                     self.emit_event(ObjectEventType::Warning, event::MANAGED_BY_GITOPS, warning.clone());
                 }
+                if let Some(entry) = journal.iter().find(|entry| !entry.warning.is_empty()) {
+                    self.emit_event(ObjectEventType::Warning, event::PERMISSION_MISSING, entry.warning.clone());
+                }
                 if self.injection.spec.dry_run {
                     let message = "The API server accepted the fault in a dry run; no target was changed";
                     return self.finish(InjectionPhase::Skipped, Reason::DryRunSucceeded, message);

@@ -29,6 +29,9 @@ const BLOCK_BYTES: u64 = 1 << 20;
 /// Smallest part that is worth another attempt.
 const PAGE_BYTES: u64 = 4_096;
 
+/// Multiple of the capacity of a claim above which its file system holds other volumes too.
+const MAX_OVERSIZE: u64 = 2;
+
 /// Arguments of the program.
 #[derive(Clone, Debug, Args)]
 pub struct Fill {
@@ -47,6 +50,9 @@ pub struct Fill {
     /// Maximum size of the file.
     #[arg(long)]
     pub max_bytes: u64,
+    /// Capacity of the claim of the volume.
+    #[arg(long)]
+    pub claimed_bytes: Option<u64>,
     /// Time after which the fault is not injected.
     #[arg(long)]
     pub not_after: DateTime<Utc>,
@@ -105,7 +111,7 @@ impl Fill {
         }
     }
 
-    /// Returns an error if the fault would be late, too large, or fill the node.
+    /// Returns an error if the fault would be late, too large, or fill the node or other volumes.
     #[expect(clippy::cast_precision_loss, reason = "sizes are far below 2^53")]
     fn check(&self) -> io::Result<()> {
         let (device, missing) = (fs::metadata(&self.path)?.dev(), self.missing_bytes()?);
@@ -114,10 +120,17 @@ impl Fill {
         let is_shared =
             [TERMINATION_LOG, "/etc/hosts"].iter().any(|file| fs::metadata(file).is_ok_and(|it| it.dev() == device))
                 || size(Path::new("/"))? == size(&self.path)?;
+        let total = statvfs(&self.path).map(|it| it.f_blocks.saturating_mul(it.f_frsize))?;
         let problem = if Utc::now() >= self.not_after {
             "the time to inject the fault has passed".into()
         } else if is_shared {
             "the volume is a directory on the file system of the node, which would be full too; use a volume with a separate file system".into()
+        } else if let Some(claimed) = self.claimed_bytes.filter(|claimed| total > claimed.saturating_mul(MAX_OVERSIZE))
+        {
+            let [total, claimed] = [total, claimed].map(|bytes| format::bytes(bytes as f64));
+            format!(
+                "the claim has {claimed}, but its file system has {total}, so other claims may share it; use a volume with a separate file system"
+            )
         } else if missing > self.max_bytes {
             let [missing, max] = [missing, self.max_bytes].map(|bytes| format::bytes(bytes as f64));
             format!(

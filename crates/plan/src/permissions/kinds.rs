@@ -119,7 +119,16 @@ pub const fn for_fault(kind: FaultType) -> &'static [Rule] {
         FaultType::Toxiproxy => &[],
         FaultType::Stress => const { &[FIND, READ, rule(OWN, PODS).when(When::OnNode), EXEC.when(When::InContainer)] },
         FaultType::VolumeFill => {
-            const { &[FIND, READ, CHANGE.subresource("ephemeralcontainers"), READ.subresource("log").checked(Check::Change)] }
+            const {
+                &[
+                    FIND,
+                    READ,
+                    CHANGE.subresource("ephemeralcontainers"),
+                    READ.subresource("log").checked(Check::Change),
+                    rule(GET, On::Other(Resource::CLAIM))
+                        .at_most(Optional("the fault can fill storage that other claims share")),
+                ]
+            }
         }
         FaultType::Node => {
             const {

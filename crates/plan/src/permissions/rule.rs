@@ -53,6 +53,8 @@ impl Resource {
     pub const POD: Self = Self { api_version: "v1", kind: "Pod", plural: "pods" };
     pub const NODE: Self = Self { api_version: "v1", kind: "Node", plural: "nodes" };
     pub(super) const SERVICE: Self = Self { api_version: "v1", kind: "Service", plural: "services" };
+    pub(super) const CLAIM: Self =
+        Self { api_version: "v1", kind: "PersistentVolumeClaim", plural: "persistentvolumeclaims" };
     pub(super) const ENDPOINT_SLICE: Self =
         Self { api_version: "discovery.k8s.io/v1", kind: "EndpointSlice", plural: "endpointslices" };
     pub(super) const JOB: Self = Self { api_version: "batch/v1", kind: "Job", plural: "jobs" };

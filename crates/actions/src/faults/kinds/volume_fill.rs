@@ -1,6 +1,7 @@
 //! `volumeFill`: uses up the space of a volume.
 
-use kube::api::DynamicObject;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::{Api, ResourceExt, api::DynamicObject};
 use serde_json::Value;
 
 use crate::{
@@ -17,6 +18,10 @@ use soak_api::{
     status::injection::{FillTask, JournalEntry, RevertAction},
 };
 use soak_expr::parse_quantity;
+use soak_net::cluster::{
+    error::ApiFailure,
+    object::{ObjectClient, is_path_segment},
+};
 use soak_plan::permissions::Check;
 
 impl FaultKind for VolumeFillFault {
@@ -38,7 +43,7 @@ impl FaultKind for VolumeFillFault {
             let volume = choose_volume(&target, self.volume.as_deref()).map_err(invalid)?;
             let remaining = self.remaining.as_deref().and_then(bytes).unwrap_or(0);
             let id = digest(&ctx.injection.uid);
-            let task = FillTask {
+            let mut task = FillTask {
                 name: format!("soak-fill-{}-{index}", &id[id.len() - 8..]),
                 container: target.spec["name"].as_str().unwrap_or_default().to_owned(),
                 volume: volume.to_owned(),
@@ -47,6 +52,16 @@ impl FaultKind for VolumeFillFault {
                     format!("--remaining-bytes={remaining}"),
                 ],
             };
+            let mut warning = String::new();
+            match read_capacity(&client, pod, volume).await? {
+                Capacity::Claimed(bytes) => task.arguments.push(format!("--claimed-bytes={bytes:.0}")),
+                Capacity::Unknown(claim) => {
+                    warning = format!(
+                        "Failed to read claim {claim}, so the fault can fill storage that other claims share; allow get on persistentvolumeclaims"
+                    );
+                }
+                Capacity::NoClaim => {}
+            }
             require_permissions(
                 ctx,
                 &client.client,
@@ -58,6 +73,7 @@ impl FaultKind for VolumeFillFault {
             entries.push(JournalEntry {
                 target: object_ref(&client, pod),
                 revert: RevertAction::Fill(task),
+                warning,
                 ..JournalEntry::default()
             });
         }
@@ -65,7 +81,36 @@ impl FaultKind for VolumeFillFault {
     }
 }
 
-/// Returns the name of the volume to fill, or the problem with its cure.
+/// Size of a volume according to its claim.
+enum Capacity {
+    Claimed(f64),
+    /// The claim with this name can't be read.
+    Unknown(String),
+    NoClaim,
+}
+
+async fn read_capacity(client: &ObjectClient, pod: &DynamicObject, volume: &str) -> Result<Capacity, ApiFailure> {
+    let mut volumes = pod.data["spec"]["volumes"].as_array().into_iter().flatten();
+    let source = volumes.find(|it| it["name"] == volume).unwrap_or(&Value::Null);
+    let name = match source["persistentVolumeClaim"]["claimName"].as_str() {
+        Some(name) => name.to_owned(),
+        None if source["ephemeral"].is_null() => return Ok(Capacity::NoClaim),
+        None => format!("{}-{volume}", pod.name_any()),
+    };
+    if !is_path_segment(&name) {
+        return Ok(Capacity::Unknown(name));
+    }
+    let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.client.clone(), &client.namespace);
+    let claim = match claims.get(&name).await.map_err(ApiFailure::from) {
+        Ok(claim) => claim,
+        Err(failure) if failure.class.is_transient() => return Err(failure),
+        Err(_) => return Ok(Capacity::Unknown(name)),
+    };
+    let capacity = claim.status.and_then(|status| parse_quantity(&status.capacity?.get("storage")?.0));
+    Ok(capacity.map_or(Capacity::Unknown(name), Capacity::Claimed))
+}
+
+/// Returns the name of the volume to fill, or the problem with its fix.
 fn choose_volume<'a>(target: &Target<'a>, name: Option<&'a str>) -> Result<&'a str, String> {
     let mounts = target.spec["volumeMounts"].as_array().into_iter().flatten().filter(|mount| mount["readOnly"] != true);
     let volumes = target.pod.data["spec"]["volumes"].as_array().into_iter().flatten();
