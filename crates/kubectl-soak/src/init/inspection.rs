@@ -35,3 +35,17 @@ pub(super) async fn find_obstacle(cluster: &Cluster, workload: &Workload) -> Opt
         _ => None,
     }
 }
+
+/// Returns whether the main container looks like a JVM, and can't write to `/tmp`, where a JVM opens its socket.
+pub(super) fn is_jvm_without_tmp(workload: &Workload) -> bool {
+    const WORDS: [&str; 10] =
+        ["java", "jdk", "jre", "jvm", "jar", "openjdk", "temurin", "corretto", "tomcat", "spring"];
+    let Some(container) = workload.container() else { return false };
+    let is_read_only = container.security_context.as_ref().and_then(|it| it.read_only_root_filesystem) == Some(true);
+    let mut mounts = container.volume_mounts.iter().flatten();
+    let has_tmp = mounts.any(|it| it.mount_path.trim_end_matches('/') == "/tmp" && it.read_only != Some(true));
+    let command = container.command.iter().chain(&container.args).flatten();
+    let strings = command.chain(&container.image).chain(container.env.iter().flatten().map(|variable| &variable.name));
+    let mut words = strings.flat_map(|text| text.split(|it: char| !it.is_ascii_alphabetic()));
+    is_read_only && !has_tmp && words.any(|word| WORDS.contains(&&*word.to_lowercase()))
+}

@@ -137,6 +137,9 @@ impl<'a> Design<'a> {
                 format!("The soak has no leak check, because {obstacle}, and podUsage covers at most {MAX_MEASURED_REPLICAS} replicas.")
             });
         }
+        if self.workload.inspection_obstacle.is_none() && inspection::is_jvm_without_tmp(self.workload) {
+            lines.push("Warning: the heap of a JVM can't be measured with a read-only /tmp, so the run would be inconclusive. Mount an emptyDir at /tmp, or add heap to podLeaks.ignore.".into());
+        }
         if !self.has_log_monitor() {
             lines.push(format!(
                 "The soak searches no logs, because a monitor covers at most {MAX_LOGGED_REPLICAS} replicas."

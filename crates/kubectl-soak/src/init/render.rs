@@ -55,6 +55,8 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         // Errors must occur in about one second of each minute, and in more than five seconds.
         error_percent => 500_u64.div_ceil(serve).max(2),
         inspects => workload.inspection_obstacle.is_none(),
+        // A heap has a sample in every second interval. A short run needs twice as many as a decision does, because inspectors can start late.
+        leak_interval => (serve < 250).then(|| Duration::from_secs((serve / 50).max(1)).to_string()),
         interval => Duration::from_secs((serve / 24).clamp(5, 60)).to_string(),
         has_growth_check => design.has_growth_check(),
         has_log_monitor => design.has_log_monitor(),

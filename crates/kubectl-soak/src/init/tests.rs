@@ -107,6 +107,28 @@ fn soak_follows_service_probe_limit_and_budget() {
 }
 
 #[test]
+fn shortest_soak_samples_more_often() {
+    let interval = |duration| generate(&shop(), &shape(duration)).0["spec"]["monitors"][1]["interval"].clone();
+    assert_eq!([interval("2m"), interval("5m")], [json!("1s"), Value::Null]);
+}
+
+#[test]
+fn jvm_with_read_only_tmp_causes_warning() {
+    for (image, mounts, warns) in [
+        ("eclipse-temurin:21", json!([]), true),
+        ("eclipse-temurin:21", json!([{"name": "tmp", "mountPath": "/tmp"}]), false),
+        ("javascript-shop:1", json!([]), false),
+    ] {
+        let mut workload = shop();
+        let container = &mut workload.pods.template.spec.as_mut().unwrap().containers[0];
+        container.image = Some(image.into());
+        container.volume_mounts = typed(mounts);
+        container.security_context = typed(json!({"readOnlyRootFilesystem": true}));
+        assert_eq!(generate(&workload, &shape("5m")).1.contains("read-only /tmp"), warns, "{image}");
+    }
+}
+
+#[test]
 fn schedule_has_separate_account() {
     let (schedule, _) =
         generate(&shop(), &Shape { schedule: Some("0 2 * * *".into()), rate: Some(5_000), ..shape("1h") });
