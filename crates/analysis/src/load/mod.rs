@@ -5,8 +5,10 @@
 
 #![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
 
+mod address;
 mod condition;
 mod histogram;
+mod names;
 mod tally;
 mod threshold;
 mod tick;
@@ -14,7 +16,9 @@ mod timeline;
 mod values;
 mod warning;
 
+pub use address::is_public;
 pub use histogram::Histogram;
+pub use names::{path_of, select, with_method};
 pub use tally::{MAX_NAMES, OTHER, SCRIPT, Tally, cause};
 pub use threshold::{Judgment, MAX_THRESHOLDS, Threshold};
 pub use tick::{End, Tick, TimeSpan, Totals};

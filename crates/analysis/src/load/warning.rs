@@ -1,14 +1,15 @@
-//! Problems of a script that a worker notices, and that don't fail its load.
+//! Problems that a worker notices, and that don't fail its load.
 
 use serde::{Deserialize, Serialize};
 
-/// Problem of a script.
+/// Problem of a load or its script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Warning {
     ManyUrls,
     RepeatedVuNumbers,
     MultipliedShape,
     KilledAfterStop,
+    PublicConnectionTimeout,
     /// Warning of a later version.
     #[serde(other)]
     Unknown,
@@ -27,6 +28,10 @@ impl Warning {
             }
             Self::KilledAfterStop => {
                 "the script was killed because it took too long to stop, so its exit code is unknown"
+            }
+            Self::PublicConnectionTimeout => {
+                "connections to a public address time out, and their replacement may have used up the ports of a NAT gateway; \
+                 set connectionLifetime above 30s"
             }
             Self::Unknown => "a worker has a warning that needs a newer operator",
         }

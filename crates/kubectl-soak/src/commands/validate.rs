@@ -130,7 +130,7 @@ fn warnings(object: &Value, templates: &Templates) -> Vec<PlanError> {
     }
     let plan = plan_run(&spec, templates).ok().flatten();
     let all =
-        plan.iter().flat_map(|(_, plan)| plan.criteria.warnings().into_iter().cloned().chain(plan.unjudged_loads()));
+        plan.iter().flat_map(|(_, plan)| plan.criteria.warnings().into_iter().cloned().chain(plan.load_warnings()));
     let thresholds = all.map(|it| PlanError::new(it.path.replacen("spec.", path, 1), &it.problem));
     let run = object.pointer(&format!("/{}", path.trim_end_matches('.').replace('.', "/"))).unwrap_or(&Value::Null);
     let faults = match object["kind"].as_str() {

@@ -10,6 +10,7 @@ mod exchange;
 mod grpc;
 mod head;
 mod http;
+mod nat;
 mod origin;
 mod pool;
 mod reflection;
@@ -81,7 +82,7 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
         let pool = if let Some(pool) = known {
             pool
         } else {
-            let server = Server::new(prepared.origin.clone(), load, config.workers)?;
+            let server = Server::new(prepared.origin.clone(), load, config.workers, Some(recorder))?;
             pools.push_mut(Pool::new(Client::new(server, token.clone(), recorder), load, recorder)).clone()
         };
         targets.push(Target { request: Rc::new(prepared), pool });

@@ -5,6 +5,7 @@
 
 use std::{
     cell::{Cell, RefCell},
+    net::SocketAddr,
     rc::Rc,
     time::{Duration, Instant},
 };
@@ -15,13 +16,14 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use super::{
     connection::{Connection, failure_from},
+    nat::Attempt,
     origin::Origin,
     resolver::Resolver,
     tls,
 };
 use crate::{
-    config::{BuiltIn, DEFAULT_CONNECTION_LIFETIME},
-    recorder::Failure,
+    config::{BuiltIn, DEFAULT_CONNECTION_LIFETIME, Protocol},
+    recorder::{Failure, Recorder},
 };
 
 /// Time between two replacements by all workers together. In 30 s, the share of one of three pods then varies by about 2 points.
@@ -49,6 +51,8 @@ pub(super) struct Server {
     successors_from: Cell<Instant>,
     /// Whether a successor is being opened. Further handshakes would slow down a server that is slow already.
     awaits_successor: Cell<bool>,
+    /// Receives the warning if the replacements may have used up the ports of a NAT gateway.
+    recorder: Option<Recorder>,
 }
 
 /// New connection without a protocol.
@@ -65,8 +69,10 @@ pub(super) struct Lease {
 }
 
 impl Server {
-    pub fn new(origin: Origin, load: &BuiltIn, workers: u32) -> Result<Rc<Self>, String> {
+    pub fn new(origin: Origin, load: &BuiltIn, workers: u32, recorder: Option<&Recorder>) -> Result<Rc<Self>, String> {
         let lifetime = load.connection_lifetime;
+        let replaces_connections = lifetime <= DEFAULT_CONNECTION_LIFETIME;
+        let has_lifetime = !matches!(load.protocol, Protocol::Tcp { .. });
         let server = Self {
             resolver: Resolver::start(&origin.host, origin.port),
             origin,
@@ -74,10 +80,11 @@ impl Server {
             is_http2: load.protocol.is_http2(),
             tls: RefCell::default(),
             open: RefCell::default(),
-            replacement_interval: (lifetime <= DEFAULT_CONNECTION_LIFETIME).then_some(REPLACEMENT_INTERVAL * workers),
+            replacement_interval: replaces_connections.then_some(REPLACEMENT_INTERVAL * workers),
             next_replacement: Cell::new(Instant::now()),
             successors_from: Cell::new(Instant::now()),
             awaits_successor: Cell::new(false),
+            recorder: if replaces_connections && has_lifetime { recorder.cloned() } else { None },
         };
         server.read_certificates(load)?;
         Ok(Rc::new(server))
@@ -161,10 +168,14 @@ impl Server {
 
     /// Opens a TCP connection.
     pub async fn dial(&self) -> Result<TcpStream, Failure> {
-        TcpStream::connect(&*self.resolver.resolve().await?).await.map_err(|error| {
+        let addresses = self.resolver.resolve().await?;
+        let attempt = Attempt::start(self.recorder.as_ref(), addresses.iter().map(SocketAddr::ip));
+        let stream = TcpStream::connect(&*addresses).await.map_err(|error| {
             let Failure { cause, message } = failure_from(&error);
             Failure::new(cause, format!("failed to connect to {}: {message}", self.origin.authority))
-        })
+        })?;
+        attempt.succeed();
+        Ok(stream)
     }
 
     /// Opens a TCP connection, with TLS if the server has it.

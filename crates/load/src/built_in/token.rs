@@ -199,7 +199,7 @@ impl Token {
         }
         let form: Vec<String> = fields.iter().map(|(name, value)| format!("{name}={}", escape(value))).collect();
         let request = request.body(Full::new(Bytes::from(form.join("&")))).map_err(|error| error.to_string())?;
-        let server = Server::new(self.origin.clone(), &self.settings, 1)?;
+        let server = Server::new(self.origin.clone(), &self.settings, 1, None)?;
         let mut lease = server.connect().await.map_err(|failure| failure.message)?;
         let (head, body) = lease.connection.send(request).await.map_err(|error| error.failure.message)?.into_parts();
         let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await.map_err(|error| error.to_string())?;

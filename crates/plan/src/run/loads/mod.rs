@@ -2,6 +2,7 @@
 //!
 //! This folder may use the parsed steps and checks.
 
+mod nat;
 mod requests;
 
 use std::{collections::BTreeSet, sync::Arc};
@@ -252,6 +253,11 @@ impl Plan {
                 }
                 _ => false,
             })
+    }
+
+    /// Returns the warnings about all loads.
+    pub fn load_warnings(&self) -> impl Iterator<Item = PlanError> {
+        self.unjudged_loads().chain(self.loads.iter().filter_map(|load| nat::warning(load)))
     }
 
     /// Returns a warning for each load that nothing judges. Only an inline script shows whether k6 has thresholds.
